@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,8 +41,7 @@ func (s *swarm) prepare(v order.Voter) {
 	s.t.Helper()
 	for {
 		err := s.seats[s.leader()].r.PrepareVoter(s.t.Context(), v)
-		var not ErrNotLeader
-		if !errors.As(err, &not) {
+		if _, ok := errors.AsType[ErrNotLeader](err); !ok {
 			require.NoError(s.t, err)
 			return
 		}
@@ -92,7 +92,7 @@ func TestVoterIsReplaced(t *testing.T) {
 			require.True(t, s.seats[i].r.Certified().Certificate.By(&s.seats[i].r.State().Electorate))
 		}
 		s.until("raft has let go of the old seat", func() bool {
-			return len(s.servers(4)) == 4 && !contains(s.servers(4), voter(out).Server)
+			return len(s.servers(4)) == 4 && !slices.Contains(s.servers(4), voter(out).Server)
 		})
 		require.NoError(t, s.stop(out))
 
@@ -131,15 +131,6 @@ func TestChangeThatWasRefusedAtFirstIsStillCertified(t *testing.T) {
 	})
 }
 
-func contains(list []string, what string) bool {
-	for _, s := range list {
-		if s == what {
-			return true
-		}
-	}
-	return false
-}
-
 func TestLeaderLosesItsSeat(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -150,7 +141,7 @@ func TestLeaderLosesItsSeat(t *testing.T) {
 		s.prepare(four)
 		s.certified(s.propose(s.change(l, &four)))
 		s.until("another one leads and has removed it", func() bool {
-			return len(s.servers(4)) == 4 && !contains(s.servers(4), voter(l).Server)
+			return len(s.servers(4)) == 4 && !slices.Contains(s.servers(4), voter(l).Server)
 		})
 		require.NoError(t, s.stop(l))
 		s.certified(s.propose(checkpoint()))
@@ -198,7 +189,7 @@ func TestVoterWithALostLogRejoinsUnderANewServerID(t *testing.T) {
 		s.prepare(again)
 		s.certified(s.propose(s.change(lost, &again)))
 		s.until("the old server is gone", func() bool {
-			return len(s.servers(lost)) == 4 && !contains(s.servers(lost), voter(lost).Server)
+			return len(s.servers(lost)) == 4 && !slices.Contains(s.servers(lost), voter(lost).Server)
 		})
 		s.certified(s.propose(checkpoint()))
 		require.True(t, Exists(c.Dir))
@@ -235,7 +226,7 @@ func TestAddCertifiedAdmitsNewVoters(t *testing.T) {
 			s.prepare(v)
 			s.certified(s.propose(s.change(swap[0], &v)))
 			s.until("raft follows", func() bool {
-				return len(s.servers(swap[1])) == 4 && !contains(s.servers(swap[1]), voter(swap[0]).Server)
+				return len(s.servers(swap[1])) == 4 && !slices.Contains(s.servers(swap[1]), voter(swap[0]).Server)
 			})
 			require.NoError(t, s.stop(swap[0]))
 		}
@@ -300,7 +291,7 @@ func TestNextLeaderCompletesAPrematureVoterChange(t *testing.T) {
 		s.start(4)
 		s.certified(index)
 		s.until("raft has let go of the old seat", func() bool {
-			return contains(s.servers(4), four.Server) && !contains(s.servers(4), voter(out).Server)
+			return slices.Contains(s.servers(4), four.Server) && !slices.Contains(s.servers(4), voter(out).Server)
 		})
 		require.NoError(t, s.stop(out))
 		s.certified(s.propose(checkpoint()))

@@ -106,11 +106,11 @@ func (w *World) newSettingsVersion(settings []scenario.Setting, v *node.View) (*
 // entriesOf returns the entries of the document for one setting.
 func (x *settingsVersion) entriesOf(s scenario.Setting, robots []member.Member) (all []fleetconfig.Entry) {
 	if !isPerRobot(s) {
-		return []fleetconfig.Entry{{Name: s.Name, Value: s.Value, Scope: fleetconfig.Scope{Labels: s.Labels, Component: s.Component}}}
+		return []fleetconfig.Entry{{Name: s.Name, Value: s.Value, Labels: s.Labels, Component: s.Component}}
 	}
 	for _, m := range robots {
 		if name := string(m.ID); lists.HasAll(m.Labels, s.Labels) {
-			all = append(all, fleetconfig.Entry{Name: s.Name, Value: x.valueOn(name, s), Scope: fleetconfig.Scope{Robot: name, Component: s.Component}})
+			all = append(all, fleetconfig.Entry{Name: s.Name, Value: x.valueOn(name, s), Robot: name, Component: s.Component})
 		}
 	}
 	return all

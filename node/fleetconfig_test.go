@@ -121,7 +121,7 @@ func (r *configuredRobot) restartNode(meanwhile func(*Config)) {
 func (r *configuredRobot) apply(mode string) manifest.Ref {
 	password, err := fleetconfig.NewSecret("hunter2", []envelope.Key{envelope.KeyOf(r.owner)})
 	require.NoError(r.t, err)
-	entries := []fleetconfig.Entry{{Name: "MODE", Value: mode}, {Name: "PASSWORD", Secret: password, Scope: fleetconfig.Scope{Component: "app"}}}
+	entries := []fleetconfig.Entry{{Name: "MODE", Value: mode}, {Name: "PASSWORD", Secret: password, Component: "app"}}
 	doc, err := fleetconfig.New(entries, r.op.cluster.ReadyView().Roster.Robots())
 	require.NoError(r.t, err)
 	require.NoError(r.t, doc.Seal(func(s *fleetconfig.Secret) (string, error) { return s.Open(r.owner) }))

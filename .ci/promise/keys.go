@@ -54,8 +54,7 @@ func (w *walker) walk(path string, t reflect.Type) {
 }
 
 func (w *walker) fields(path string, t reflect.Type) {
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		name, _, _ := strings.Cut(f.Tag.Get(w.tag), ",")
 		switch {
 		case name == "-" || !f.IsExported() && !f.Anonymous:

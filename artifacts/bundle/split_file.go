@@ -65,11 +65,11 @@ func partName(whole string, digits, number int) string {
 
 // cutPart splits the name of a part into the bundle's name and the part number.
 func cutPart(path string) (whole, number string, ok bool) {
-	i := strings.LastIndexByte(path, '.')
-	if i < 0 || !strings.HasSuffix(path[:i], ".star") || i+1 == len(path) || strings.Trim(path[i+1:], "0123456789") != "" {
+	whole, number, _ = strings.CutLast(path, ".")
+	if !strings.HasSuffix(whole, ".star") || number == "" || strings.Trim(number, "0123456789") != "" {
 		return path, "", false
 	}
-	return path[:i], path[i+1:], true
+	return whole, number, true
 }
 
 // openParts opens all parts of a split bundle. It takes ownership of the already open first part.

@@ -35,8 +35,7 @@ func (a *archiveSource) spoolAll(r io.Reader) (*io.SectionReader, error) {
 	if err == nil {
 		err = a.spool.file.Truncate(a.spool.end) // extends the file over trailing zeros
 	}
-	var full *fs.PathError // an error of the spool file, not of the archive
-	if errors.As(err, &full) {
+	if _, ok := errors.AsType[*fs.PathError](err); ok { // an error of the spool file, not of the archive
 		return nil, fmt.Errorf("unpack to %s (set TMPDIR to use another directory): %w", os.TempDir(), err)
 	}
 	if errors.Is(err, errSpool) {

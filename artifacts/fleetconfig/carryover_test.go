@@ -17,7 +17,7 @@ func TestSealCarriesOverASecretThatItCannotRead(t *testing.T) {
 	secret, err := NewSecret("hunter2", []envelope.Key{envelope.KeyOf(key(0))})
 	require.NoError(t, err)
 	document := func(s *Secret, robots ...member.Member) *Document {
-		d, err := New([]Entry{{Name: "KEY", Secret: s, Scope: Scope{Labels: north}}}, robots)
+		d, err := New([]Entry{{Name: "KEY", Secret: s, Labels: north}}, robots)
 		require.NoError(t, err)
 		return d
 	}

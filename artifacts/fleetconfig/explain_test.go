@@ -23,7 +23,7 @@ func siteDocument(t *testing.T) (*fleetconfig.Document, []member.Member) {
 	north := fleetconfig.Scope{Labels: map[string]string{"site": "north"}}
 	robots := []member.Member{{ID: "r1", Key: key(), Labels: map[string]string{"site": "north"}}, {ID: "r2", Key: key()}}
 	d, err := fleetconfig.New([]fleetconfig.Entry{
-		{Name: "MAP", Value: "yard"}, {Name: "MAP", Value: "lab", Scope: fleetconfig.Scope{Robot: "r1", Component: "nav"}},
+		{Name: "MAP", Value: "yard"}, {Name: "MAP", Value: "lab", Robot: "r1", Component: "nav"},
 		{Name: "MAP", Value: "hall", Scope: north}, {Name: "KEY", Secret: secret, Scope: north},
 	}, robots)
 	require.NoError(t, err)

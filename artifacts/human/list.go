@@ -51,8 +51,8 @@ func VariantSuffix(variant string) string {
 func ImageNames(names []string, sep string) string {
 	shown := make([]string, len(names))
 	for i, name := range names {
-		if at := strings.LastIndexByte(name, ' '); at >= 0 {
-			name = name[:at] + VariantSuffix(name[at+1:])
+		if release, variant, ok := strings.CutLast(name, " "); ok {
+			name = release + VariantSuffix(variant)
 		}
 		shown[i] = name
 	}

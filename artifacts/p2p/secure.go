@@ -138,8 +138,7 @@ func (s *security) handshake(ctx context.Context, raw *meteredConn, want *envelo
 	}
 	conn, pub, err := s.overTLS(ctx, next, id, direct)
 	if err != nil {
-		var mismatch sec.ErrPeerIDMismatch
-		if errors.As(err, &mismatch) {
+		if mismatch, ok := errors.AsType[sec.ErrPeerIDMismatch](err); ok {
 			var actual wrongKeyError // stays zero for another type of key
 			if pub, err := mismatch.Actual.ExtractPublicKey(); err == nil {
 				actual.key, _ = keyOf(pub)

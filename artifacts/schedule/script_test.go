@@ -137,7 +137,7 @@ func (s *script) line(out *strings.Builder, words []string) {
 
 // cost parses a cost such as "remote+wireless".
 func (s *script) cost(v string) (c Cost) {
-	for _, name := range strings.Split(v, "+") {
+	for name := range strings.SplitSeq(v, "+") {
 		flag, ok := map[string]Cost{"wireless": Wireless, "multihop": Multihop, "remote": Remote, "relayed": Relayed, "metered": Metered}[name]
 		require.True(s.t, ok, name)
 		c |= flag

@@ -154,8 +154,8 @@ func restoreEmpty(v reflect.Value) {
 	case reflect.Pointer:
 		restoreEmpty(v.Elem())
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if f := v.Field(i); f.CanSet() {
+		for _, f := range v.Fields() {
+			if f.CanSet() {
 				restoreEmpty(f)
 			}
 		}

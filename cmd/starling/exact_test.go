@@ -33,7 +33,7 @@ func TestRobotRunsWhatWasShipped(t *testing.T) {
 	if os.Getenv("STARLING_LONG") != "" {
 		rounds = 4
 	}
-	for _, text := range strings.Fields(cmp.Or(os.Getenv("STARLING_SEEDS"), "1")) {
+	for text := range strings.FieldsSeq(cmp.Or(os.Getenv("STARLING_SEEDS"), "1")) {
 		t.Run(text, func(t *testing.T) {
 			seed, err := strconv.ParseUint(text, 10, 64)
 			require.NoError(t, err)

@@ -103,7 +103,7 @@ func commandDirs(t *testing.T) []string {
 	require.NoError(t, err)
 	require.NotEmpty(t, groups)
 	dirs := []string{".", "../../node/operator"}
-	for _, name := range strings.Fields("bench cli demo drill keystore problem safefile setup swarmdir") {
+	for name := range strings.FieldsSeq("bench cli demo drill keystore problem safefile setup swarmdir") {
 		dirs = append(dirs, "../internal/"+name)
 	}
 	for _, file := range groups {

@@ -67,8 +67,7 @@ func (s *terminal) types(code int, format string, args ...any) string {
 	cmd.Env = append(append(os.Environ(), s.env()...), "PATH="+string(s.todays)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	s.t.Logf("$ %s\n%s", line, out)
-	var exit *exec.ExitError
-	if !errors.As(err, &exit) {
+	if _, ok := errors.AsType[*exec.ExitError](err); !ok {
 		require.NoError(s.t, err, line)
 	}
 	require.Equal(s.t, code, cmd.ProcessState.ExitCode(), "%s\n%s", line, out)

@@ -139,7 +139,7 @@ func TestReadmeParses(t *testing.T) {
 		if code, _, _ = strings.Cut(code, " #"); !ok || !strings.Contains(code, "starling ") {
 			continue
 		}
-		for _, command := range strings.Split(code, " && ") {
+		for command := range strings.SplitSeq(code, " && ") {
 			parses(t, strings.TrimSpace(command))
 			typed++
 		}

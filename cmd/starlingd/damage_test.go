@@ -192,8 +192,8 @@ func (r *robot) cell(text string) string {
 // copyTree replaces the directory to with a copy of from.
 func copyTree(from, to string) error {
 	if err := exec.Command("chmod", "-R", "u+w", to).Run(); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		var exit *exec.ExitError // the directory does not exist yet
-		if !errors.As(err, &exit) {
+		// chmod fails if the directory does not exist yet.
+		if _, ok := errors.AsType[*exec.ExitError](err); !ok {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
@@ -59,10 +60,8 @@ func (s *State) check() error {
 		}
 	}
 	for i, d := range s.Quarantine {
-		for _, e := range s.Quarantine[:i] {
-			if d == e {
-				return fmt.Errorf("%s is blocked twice", d.Short())
-			}
+		if slices.Contains(s.Quarantine[:i], d) {
+			return fmt.Errorf("%s is blocked twice", d.Short())
 		}
 	}
 	if s.Rollout == nil {

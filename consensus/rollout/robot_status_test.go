@@ -33,17 +33,17 @@ func TestRobotStatuses(t *testing.T) {
 		{"armed and silent", &armed, 1800, 1800, lost},
 		{"armed, heard of, not let", &armed, 7199, 60, inFlight},
 		{"armed, heard of, not let for too long", &armed, 7200, 60, deferred},
-		{"armed and switched off", ptr(with(armed, func(r *Record) { r.Leaving = true })), 9999, 9999, deferred},
+		{"armed and switched off", new(with(armed, func(r *Record) { r.Leaving = true })), 9999, 9999, deferred},
 		{"trial", &trial, 1799, 1799, inFlight},
 		{"trial and silent", &trial, 1800, 1800, lost},
 		{"trial without end", &trial, 1800, 1, lost},
-		{"trial, switched off at dusk", ptr(with(trial, func(r *Record) { r.Leaving = true })), 9999, 9999, deferred},
+		{"trial, switched off at dusk", new(with(trial, func(r *Record) { r.Leaving = true })), 9999, 9999, deferred},
 		{"going back", &Record{Phase: member.Reverting, Running: true}, 5, 5, inFlight},
 		{"committed", &good, 9999, 1799, committed},
 		{"committed and silent", &good, 9999, 1800, silent},
-		{"committed and switched off", ptr(with(good, func(r *Record) { r.Leaving = true })), 9999, 9999, committed},
+		{"committed and switched off", new(with(good, func(r *Record) { r.Leaving = true })), 9999, 9999, committed},
 		{"committed, and idle again", &Record{Running: true}, 9, 9, committed},
-		{"failed, whatever else", ptr(with(good, func(r *Record) { r.Result = member.Failed })), 9, 9, failed},
+		{"failed, whatever else", new(with(good, func(r *Record) { r.Result = member.Failed })), 9, 9, failed},
 	}
 	base := started(t)
 	for _, c := range cases {
@@ -84,8 +84,6 @@ func TestWhichUpdatesAreInterrupted(t *testing.T) {
 		}
 	}
 }
-
-func ptr(r Record) *Record { return &r }
 
 // TestSilentCanary checks that a canary that falls silent after its commit does not fail the gate.
 // The stage waits for its report or for the operator.

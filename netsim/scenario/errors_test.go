@@ -174,7 +174,7 @@ func TestErrorsShowLineAndColumn(t *testing.T) {
 			var p *strict.Problem
 			require.ErrorAs(t, err, &p)
 			got := []string{}
-			for _, line := range strings.Split(err.Error(), "\n") {
+			for line := range strings.SplitSeq(err.Error(), "\n") {
 				if rest, ok := strings.CutPrefix(line, "x.yaml:"); ok && !strings.Contains(line, `"late: true", but no step invites it`) {
 					got = append(got, rest)
 				}

@@ -98,10 +98,10 @@ type action struct {
 // faultActions lists the actions of Fault in field order.
 var faultActions = func() (list []action) {
 	t := reflect.TypeFor[Fault]()
-	for i := range t.NumField() {
-		key, _, _ := strings.Cut(t.Field(i).Tag.Get("yaml"), ",")
-		if does := t.Field(i).Tag.Get("does"); does != "" {
-			list = append(list, action{key, does, t.Field(i).Tag.Get("pick")})
+	for field := range t.Fields() {
+		key, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
+		if does := field.Tag.Get("does"); does != "" {
+			list = append(list, action{key, does, field.Tag.Get("pick")})
 		}
 	}
 	return list

@@ -59,11 +59,11 @@ func keysOf(t reflect.Type, keys []string) []string {
 	case reflect.Pointer, reflect.Slice:
 		return keysOf(t.Elem(), keys)
 	case reflect.Struct:
-		for i := range t.NumField() {
-			if key, _, _ := strings.Cut(t.Field(i).Tag.Get("yaml"), ","); key != "" && !slices.Contains(keys, key) {
+		for field := range t.Fields() {
+			if key, _, _ := strings.Cut(field.Tag.Get("yaml"), ","); key != "" && !slices.Contains(keys, key) {
 				keys = append(keys, key)
 			}
-			keys = keysOf(t.Field(i).Type, keys)
+			keys = keysOf(field.Type, keys)
 		}
 	}
 	return keys

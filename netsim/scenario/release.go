@@ -226,7 +226,7 @@ func (c *checker) settings(path string, r *Release) {
 	}
 	for i, s := range r.Settings {
 		at := fmt.Sprintf("%s.settings[%d]", path, i)
-		entry := fleetconfig.Entry{Name: s.Name, Value: s.Value, Scope: fleetconfig.Scope{Labels: s.Labels}}
+		entry := fleetconfig.Entry{Name: s.Name, Value: s.Value, Labels: s.Labels}
 		switch err := entry.Check(); {
 		case err != nil:
 			c.fail(at, "%v", err)

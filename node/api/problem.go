@@ -195,8 +195,8 @@ func ProblemOf(err error) *Problem {
 	if c := cause.Of(err); c.Code != "" {
 		p.Cause = &c
 	}
-	var damaged *bundle.DamagedError // takes precedence over the wrapped error, because the user can replace the file
-	if errors.As(err, &damaged) {
+	// Damage takes precedence over the wrapped error, because the user can replace the file.
+	if _, ok := errors.AsType[*bundle.DamagedError](err); ok {
 		p.Code, p.Next = BadSignature, "copy the file again from the machine that built it"
 		p.status = p.Code.Info().HTTP
 		return p

@@ -39,8 +39,8 @@ func randomize(r *rand.Rand, v reflect.Value) reflect.Value {
 	default:
 		switch t := v.Type(); t.Kind() {
 		case reflect.Struct:
-			for i := range v.NumField() {
-				randomize(r, v.Field(i))
+			for _, field := range v.Fields() {
+				randomize(r, field)
 			}
 		case reflect.Slice:
 			v.Set(reflect.MakeSlice(t, 0, 0))

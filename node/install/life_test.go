@@ -93,7 +93,7 @@ func (l *life) do(a update.Action) (answer update.Event, alive bool) {
 // live runs until the update has ended, and restarts the daemon when it dies.
 func (l *life) live(healthy bool) {
 	events := l.born()
-	for round := 0; round < 200; round++ {
+	for range 200 {
 		if len(events) == 0 {
 			if p := l.u.Record().Phase; p == member.Reverted || p == member.Committed {
 				return

@@ -16,7 +16,7 @@ import (
 func TestOlderRobotsDeferALargeConfiguration(t *testing.T) {
 	doc, value, dir := &fleetconfig.Document{Format: 1}, strings.Repeat("x", fleetconfig.MaxValueBytes), t.TempDir()
 	for i := range 1024 {
-		doc.Entries = append(doc.Entries, fleetconfig.Entry{Name: "A", Value: value, Scope: fleetconfig.Scope{Robot: fmt.Sprint("r", i)}})
+		doc.Entries = append(doc.Entries, fleetconfig.Entry{Name: "A", Value: value, Robot: fmt.Sprint("r", i)})
 	}
 	v, err := ConfigVariant(doc, dir)
 	require.NoError(t, err)

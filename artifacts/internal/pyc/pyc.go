@@ -33,12 +33,11 @@ func SourceOf(p string) string {
 	if !strings.HasSuffix(p, ".pyc") || path.Base(path.Dir(p)) != "__pycache__" {
 		return ""
 	}
-	name := path.Base(p)
-	tag := strings.LastIndex(name, ".cpython-")
-	if tag <= 0 {
+	module, _, tagged := strings.CutLast(path.Base(p), ".cpython-")
+	if !tagged || module == "" {
 		return ""
 	}
-	return path.Join(path.Dir(path.Dir(p)), name[:tag]+".py")
+	return path.Join(path.Dir(path.Dir(p)), module+".py")
 }
 
 func (h *Header) magic() uint16 { return binary.LittleEndian.Uint16(h[:]) }

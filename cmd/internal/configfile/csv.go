@@ -237,7 +237,7 @@ func (t *table) row(line int, cells []string) {
 		t.rows[robot] = line
 		for i, name := range t.headers {
 			if name != "" && !t.skipped[i] {
-				t.cell(line, fleetconfig.Entry{Name: name, Value: cells[i], Scope: fleetconfig.Scope{Robot: robot, Component: t.component}})
+				t.cell(line, fleetconfig.Entry{Name: name, Value: cells[i], Robot: robot, Component: t.component})
 			}
 		}
 	}

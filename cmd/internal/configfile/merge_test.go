@@ -18,7 +18,7 @@ func entriesFrom(text string) (all []fleetconfig.Entry) {
 	for word := range strings.FieldsSeq(text) {
 		word, scope, _ := strings.Cut(word, "@")
 		name, value, _ := strings.Cut(word, ":")
-		e := fleetconfig.Entry{Name: name, Value: value, Scope: fleetconfig.Scope{Robot: scope}}
+		e := fleetconfig.Entry{Name: name, Value: value, Robot: scope}
 		if key, label, ok := strings.Cut(scope, "="); ok {
 			e.Scope = fleetconfig.Scope{Labels: map[string]string{key: label}}
 		}

@@ -208,7 +208,7 @@ var firstOf = regexp.MustCompile(`(?m)^NSpid:\t\d+\t1$`)
 // findInit returns the machine's PID 1 as seen by the test, or 0 if it does not exist yet. It is
 // the process in the machine's network namespace that has PID 1 in its own PID namespace.
 func (m *Machine) findInit() int {
-	for _, pid := range strings.Fields(m.lab.command("", "ip", "netns", "pids", m.id)) {
+	for pid := range strings.FieldsSeq(m.lab.command("", "ip", "netns", "pids", m.id)) {
 		status, err := os.ReadFile("/proc/" + pid + "/status")
 		if err == nil && firstOf.Match(status) {
 			n, err := strconv.Atoi(pid)

@@ -82,8 +82,7 @@ func run(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	err = b.runInside()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) { // the child has printed the failure
+	if _, ok := errors.AsType[*exec.ExitError](err); ok { // the child has printed the failure
 		code, err = 1, nil
 	}
 	return code, errors.Join(err, b.remove())

@@ -104,8 +104,7 @@ func (l *Lab) command(input, name string, args ...string) string {
 	cmd.Stdin = strings.NewReader(input)
 	out, err := cmd.Output()
 	if err != nil {
-		var exit *exec.ExitError
-		if errors.As(err, &exit) {
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 			err = fmt.Errorf("%w: %s", err, exit.Stderr)
 		}
 		l.t.Fatalf("%s %s: %v", name, strings.Join(args, " "), err)

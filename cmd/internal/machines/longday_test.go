@@ -201,7 +201,7 @@ func (d *longDay) cut(r *Machine) {
 	d.spare(r)
 	d.Until(2*time.Minute, r.Name+" has been on for a while", func() error {
 		out, err := r.Try("ps -o etimes= -C sleep,starlingd")
-		for _, age := range strings.Fields(out) {
+		for age := range strings.FieldsSeq(out) {
 			if n, _ := strconv.Atoi(age); n < flight {
 				err = errors.Join(err, fmt.Errorf("a program of it started %s s ago", age))
 			}

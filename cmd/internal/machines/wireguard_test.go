@@ -231,7 +231,7 @@ func (s *twoSites) watchPrograms(from, to string) func() []string {
 	type process struct{ pid, version string }
 	find := func(r *Machine) (p process) {
 		s.Until(30*time.Second, r.Name+" runs a program", func() error { // it may be switching
-			for _, pid := range strings.Fields(s.command("", "ip", "netns", "pids", r.id)) {
+			for pid := range strings.FieldsSeq(s.command("", "ip", "netns", "pids", r.id)) {
 				line, _ := os.ReadFile("/proc/" + pid + "/cmdline") // it may have exited
 				if version, ok := strings.CutPrefix(string(line), "sleep\x00infinity\x001"); ok {
 					p = process{pid, "1" + strings.TrimSuffix(version, "\x00")}

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"uuid"
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
 	"github.com/package-url/packageurl-go"
@@ -185,5 +186,5 @@ func (d dependencies) sbom(version string) ([]byte, error) {
 func serialNumber(name string) string {
 	u := sha1.Sum(append(make([]byte, 16), name...))
 	u[6], u[8] = u[6]&0x0f|0x50, u[8]&0x3f|0x80
-	return fmt.Sprintf("urn:uuid:%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:16])
+	return "urn:uuid:" + uuid.UUID(u[:16]).String()
 }

@@ -56,7 +56,7 @@ func (d *Demand) Type() string { return "string" }
 
 // Set implements pflag.Value.
 func (d *Demand) Set(text string) error {
-	for _, word := range strings.Fields(strings.ReplaceAll(human.Word(text), ",", " ")) {
+	for word := range strings.FieldsSeq(strings.ReplaceAll(human.Word(text), ",", " ")) {
 		switch key, named := strings.CutPrefix(word, "builder="); {
 		case word == "revision":
 			d.revision = true

@@ -16,8 +16,8 @@ func TestShowFallsBackToTheActiveVersion(t *testing.T) {
 	north := fleetconfig.Scope{Labels: r1.Labels}
 	doc, err := fleetconfig.New([]fleetconfig.Entry{
 		{Name: "KEY", Value: "hunter2"}, {Name: "KEY", Secret: &fleetconfig.Secret{ID: "a", ForOwners: []byte{1}}, Scope: north},
-		{Name: "MAP", Value: "yard"}, {Name: "MAP", Value: "hall", Scope: fleetconfig.Scope{Component: "nav"}},
-		{Name: "MAP", Value: "lab", Scope: fleetconfig.Scope{Component: "arm", Labels: map[string]string{"site": "south"}}},
+		{Name: "MAP", Value: "yard"}, {Name: "MAP", Value: "hall", Component: "nav"},
+		{Name: "MAP", Value: "lab", Component: "arm", Labels: map[string]string{"site": "south"}},
 	}, []member.Member{r1})
 	require.NoError(t, err)
 	r := ShowResult{Robot: "r1", Active: "3", Version: "3", Unavailable: "r1 does not respond", Programs: explain(doc, &r1)}

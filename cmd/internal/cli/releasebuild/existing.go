@@ -21,7 +21,7 @@ import (
 func (o *Flags) DefineForImages(cmd *cobra.Command) {
 	all := &cobra.Command{}
 	o.Define(all)
-	for _, name := range strings.Fields("version component add notes from fallback needs security-floor builder-key") {
+	for name := range strings.FieldsSeq("version component add notes from fallback needs security-floor builder-key") {
 		f := *all.Flags().Lookup(name)
 		if name == "from" {
 			f.Name = "upgrade-from"

@@ -112,7 +112,7 @@ func (r *Requirements) Type() string { return "string" }
 
 // Set implements pflag.Value.
 func (r *Requirements) Set(text string) error {
-	for _, word := range strings.Fields(strings.ReplaceAll(text, ",", " ")) {
+	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
 		word = strings.ReplaceAll(human.Word(word), "_", "-")
 		if !slices.Contains(Abilities, word) {
 			return fmt.Errorf("expected one or more of %s", strings.Join(Abilities, ", "))

@@ -41,11 +41,11 @@ func TestDifferenceOfALargeFleetIsShort(t *testing.T) {
 func TestDifferenceShowsWhatARelabelledRobotGainsAndLoses(t *testing.T) {
 	north, south := map[string]string{"site": "north"}, map[string]string{"site": "south"}
 	entries := []fleetconfig.Entry{
-		{Name: "SPEED", Value: "1"}, {Name: "DOCK", Value: "7", Scope: fleetconfig.Scope{Labels: south}},
-		{Name: "MAP", Value: "yard"}, {Name: "MAP", Value: "hall", Scope: fleetconfig.Scope{Labels: north}},
-		{Name: "KEY", Secret: &fleetconfig.Secret{ID: "a", ForOwners: []byte{1}}, Scope: fleetconfig.Scope{Labels: north}},
+		{Name: "SPEED", Value: "1"}, {Name: "DOCK", Value: "7", Labels: south},
+		{Name: "MAP", Value: "yard"}, {Name: "MAP", Value: "hall", Labels: north},
+		{Name: "KEY", Secret: &fleetconfig.Secret{ID: "a", ForOwners: []byte{1}}, Labels: north},
 	}
-	p := &proposal{DiffResult: DiffResult{File: "f.yaml", Active: "1", Pending: true, Restarts: []string{"r03"}}}
+	p := &proposal{File: "f.yaml", Active: "1", Pending: true, Restarts: []string{"r03"}}
 	robots := []member.Member{{ID: "r03", Labels: north}}
 	var err error
 	p.active, err = fleetconfig.New(entries, []member.Member{{ID: "r03", Labels: south}})

@@ -11,7 +11,7 @@ import (
 
 func TestSharedLayersNeedTheSameLayersBelow(t *testing.T) {
 	images := func(text string) (all []Image) {
-		for _, layers := range strings.Fields(text) {
+		for layers := range strings.FieldsSeq(text) {
 			all = append(all, Image{Layers: strings.Split(layers, "")})
 		}
 		return all

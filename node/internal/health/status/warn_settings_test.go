@@ -13,8 +13,8 @@ import (
 
 func TestStatusNamesTheSecretsToSealOrRotate(t *testing.T) {
 	f := newFleet(order.Running, order.Canary)
-	ntrip := &fleetconfig.Entry{Name: "NTRIP", Scope: fleetconfig.Scope{Labels: map[string]string{"site": "north"}}}
-	key := &fleetconfig.Entry{Name: "KEY", Scope: fleetconfig.Scope{Robot: "r07", Component: "nav"}}
+	ntrip := &fleetconfig.Entry{Name: "NTRIP", Labels: map[string]string{"site": "north"}}
+	key := &fleetconfig.Entry{Name: "KEY", Robot: "r07", Component: "nav"}
 	f.Config = &robotconfig.ConfigReview{Outdated: []string{"r01", "r02"}, Stale: []fleetconfig.StaleSecret{
 		{Entry: ntrip, Missing: []string{"r02"}, Exposed: []string{"r07"}}, {Entry: key, Exposed: []string{"r07"}},
 	}}

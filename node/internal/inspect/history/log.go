@@ -246,8 +246,7 @@ func (hl *Log) Record(ev model.Event) {
 // WriteErrorText returns a short form of WriteError, or "" if there is no error.
 func (hl *Log) WriteErrorText() string {
 	err := hl.WriteError()
-	var number syscall.Errno
-	if errors.As(err, &number) {
+	if number, ok := errors.AsType[syscall.Errno](err); ok {
 		return number.Error()
 	} else if err != nil {
 		return err.Error()

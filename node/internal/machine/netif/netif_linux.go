@@ -92,7 +92,7 @@ func deviceType(name string) string {
 	if err != nil {
 		return ""
 	}
-	for _, field := range strings.Fields(string(data)) {
+	for field := range strings.FieldsSeq(string(data)) {
 		if device, ok := strings.CutPrefix(field, "DEVTYPE="); ok {
 			return device
 		}

@@ -176,8 +176,7 @@ func (c *voterGroup) swap(v *verified.View, out envelope.Key, in order.Voter, ke
 	c.startReplica(v, in, keys[in.Member], "")
 	for {
 		err := l.PrepareVoter(c.ctx, in)
-		var elsewhere consensus.ErrNotLeader
-		if !errors.As(err, &elsewhere) {
+		if _, ok := errors.AsType[consensus.ErrNotLeader](err); !ok {
 			require.NoError(c.t, err)
 			break
 		}

@@ -159,7 +159,7 @@ func lineAfter(text, begin string) string {
 
 // numbers parses the unsigned integers at the start of text.
 func numbers(text string) (out []float64) {
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		n, err := strconv.ParseUint(word, 10, 64)
 		if err != nil {
 			break
