@@ -27,12 +27,14 @@ import (
 func Init(owner []envelope.Key, ownerThreshold int, operator []envelope.Key, signers Signers, now time.Time) (*Bundle, error) {
 	at := wholeSecond(now)
 	root := metadata.Root(at.Add(ownerLifetime))
+	root.Signed.SpecVersion = specVersion
 	root.Signed.UnrecognizedFields = stamp(at)
 	root.Signed.ConsistentSnapshot = false // nothing is fetched by URL
 	if err := setRootRoles(root, owner, ownerThreshold, nil, operator); err != nil {
 		return nil, err
 	}
 	targets := metadata.Targets(at.Add(ownerLifetime))
+	targets.Signed.SpecVersion = specVersion
 	targets.Signed.UnrecognizedFields = stamp(at)
 	if err := setDelegated(targets, operatorRoles(operator)); err != nil {
 		return nil, err

@@ -29,6 +29,9 @@ const (
 	// signedAtField is the signed field that records when a document was signed. TUF has only an
 	// expiry time, and a robot with an unreliable clock needs both.
 	signedAtField = "x-starling-signed-at"
+	// specVersion is the version of the TUF specification that new documents name. go-tuf's default
+	// changes between its releases, and the format must not change with it.
+	specVersion = "1.0.31"
 )
 
 // parts is a parsed bundle, which is well-formed but not verified. timestamp and snapshot are nil

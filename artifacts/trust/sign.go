@@ -200,6 +200,7 @@ func (p *parts) signOwner(keys []crypto.Signer) (int, error) {
 func (p *parts) renewSnapshot(keys []ed25519.PrivateKey, at time.Time) error {
 	expires := at.Add(operatorLifetime)
 	snapshot, timestamp := metadata.Snapshot(expires), metadata.Timestamp(expires)
+	snapshot.Signed.SpecVersion, timestamp.Signed.SpecVersion = specVersion, specVersion
 	if p.snapshot != nil {
 		snapshot.Signed.Version = p.snapshot.Signed.Version + 1
 		timestamp.Signed.Version = p.timestamp.Signed.Version + 1
