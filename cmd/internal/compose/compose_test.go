@@ -222,7 +222,7 @@ func TestRefusedProjects(t *testing.T) {
 		{nav("volume: []"), "services.nav.volume is not a known key"},
 		{nav("profiles: [desk]"), "set COMPOSE_PROFILES"},
 		{nav("stop_grace_period: 2h"), "the limit is 1h"},
-		{nav("extends: {service: a, file: [x]}"), "wrong type"},
+		{nav("extends: {service: a, file: [x]}"), "extends.nav.file must be a string"},
 		{nav("pre_start: [{image: other, command: x}]"), "pre_start with its own image"},
 		{nav("") + "models: {m: {model: x}}", "models are not supported"},
 		{nav("") + "volumes: {v: {driver_opts: {o: bind, device: '${PWD}/v'}}}", "a volume is kept across releases"},
@@ -241,4 +241,9 @@ func TestRefusedProjects(t *testing.T) {
 			t.Errorf("%.80q: want %q, got %v", c[0], c[1], err)
 		}
 	}
+}
+
+func TestPanicOfTheLoaderBecomesAnError(t *testing.T) {
+	err := guard(func() error { panic("interface conversion") })
+	require.ErrorContains(t, err, "wrong type")
 }

@@ -95,7 +95,7 @@ func (p *project) merge(ctx context.Context, files []string, in *inputs) (err er
 }
 
 // guard runs a function that calls compose-go, and cleans up the resulting error. It also recovers
-// from panics, because compose-go panics on some values of the wrong type.
+// from panics, because compose-go reads some values before it has checked their types.
 func guard(call func() error) (err error) {
 	defer func() {
 		if recover() != nil {
