@@ -35,6 +35,9 @@ type Options struct {
 	Invite *join.Invite
 	// Applicant is sent with Invite; see node.Config.
 	Applicant *join.Applicant
+	// JoinOnly is for a node that is stopped as soon as it has joined. It opens no components. It
+	// reports no warnings either, because they would not describe the machine's configuration.
+	JoinOnly bool
 	// FailPoint is for tests; see node.Config.
 	FailPoint func(step string)
 	// Env is the environment, as from os.Environ. systemd's variables are read from it. It may be
@@ -64,6 +67,10 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	if opts.Invite != nil {
 		own := *c
 		own.Join, c = "", &own
+	}
+	if opts.JoinOnly {
+		bare := *c
+		bare.Base, c = true, &bare
 	}
 	opts.recordCrashes(c, log)
 	warnings := append(warnOfMistakes(c, opts.mistakes, log), opts.warnings...)
@@ -97,6 +104,9 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	}
 	opts.monitoring = newMonitoring(c, opts.OperatorKey != nil, log)
 	cfg.Amend = opts.monitoring.amend
+	if opts.JoinOnly {
+		cfg.Amend = func(s *node.Status) { s.Warnings = []node.Warning{} }
+	}
 	components := announceComponents(&cfg)
 	n, err := node.New(cfg)
 	if err == nil {

@@ -61,14 +61,12 @@ func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, o
 	}
 	c.Note("joining swarm %s through %s", i.Swarm, strings.Join(i.Addrs, " or "))
 	c.Note("waiting until the operator's node admits this machine; the invite expires at %s", i.Expires.Local().Format("2006-01-02 15:04"))
-	bare := *cfg
-	bare.Base = true
 	log := newJoinLog(c.Note)
 	inner, stop := context.WithCancel(ctx)
 	defer stop()
 	in := make(chan *JoinResult, 1) // sent at most once, before inner is stopped
 	var robot *node.Node
-	err := daemon.Run(inner, &bare, slog.New(log), daemon.Options{Invite: i, Applicant: o.Applicant, Started: func(n *node.Node) {
+	err := daemon.Run(inner, cfg, slog.New(log), daemon.Options{Invite: i, Applicant: o.Applicant, JoinOnly: true, Started: func(n *node.Node) {
 		robot = n
 		go func() { // exits when the node is ready or stopped
 			select {
