@@ -105,6 +105,7 @@ func (c checkedProcess) Starts() int                { return c.m.startCount() }
 func (c checkedProcess) StartedAt() time.Time       { return c.m.lastRun().since }
 func (c checkedProcess) Returned() bool             { return c.m.lastRun().returned }
 func (c checkedProcess) WasOn(d time.Duration) bool { return c.m.wasOn(d) }
+func (c checkedProcess) Paused() bool               { return c.m.paused.Load() > 0 }
 func (c checkedProcess) Up() bool                   { return c.m.isUp() }
 
 func (c checkedProcess) Left() bool {

@@ -141,8 +141,11 @@ func (w *World) switchOff(ctx context.Context, f *scenario.Fault, names []string
 
 // pause buffers all traffic to and from machines, and delivers it when the fault ends.
 func (w *World) pause(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
-	w.eachMachine(names, func(m *machine) { m.host.Pause(f.For) })
-	return func() {}, nil // the pause ends by itself
+	w.eachMachine(names, func(m *machine) {
+		m.paused.Add(1)
+		m.host.Pause(f.For) // ends by itself
+	})
+	return func() { w.eachMachine(names, func(m *machine) { m.paused.Add(-1) }) }, nil
 }
 
 // slowCPU pauses the network of machines for most of each second, and slows their image

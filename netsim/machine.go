@@ -28,6 +28,7 @@ type machine struct {
 	number      exact.Machine      // selects the clock that the node reads
 	disk        *disk.Disk         // nil if the machine uses the host's file system directly
 	switchedOff atomic.Int32       // number of active switch_off faults; while positive, nothing boots the machine
+	paused      atomic.Int32       // number of active pause faults
 	slow        atomic.Int64       // slowdown factor set by a fault; 0 means none
 	follow      func(*nodeRun)     // if not nil, runs beside each run of the node
 

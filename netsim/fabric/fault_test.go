@@ -297,3 +297,17 @@ func TestFaultsOnHops(t *testing.T) {
 // Data for a host that loses power is retransmitted until the host restarts and refuses it, or
 // until the sender times out. A host that crashes while dialling, or with queued packets, sends
 // nothing more.
+
+func TestLossOfAPath(t *testing.T) {
+	bubble(t, Config{}, func(t *testing.T, w world) {
+		w.host(plain)
+		w.host(plain)
+		require.Zero(t, w.Loss(0, 1))
+		w.apply(Loss{Share: 0.7})
+		require.InDelta(t, 0.7, w.Loss(0, 1), 1e-9)
+		w.apply(Partition{Groups: [][]string{{"h0"}}, OneWay: true})
+		require.EqualValues(t, 1, w.Loss(0, 1))
+		require.InDelta(t, 0.7, w.Loss(1, 0), 1e-9)
+		require.EqualValues(t, 1, w.Loss(0, 2), "no such host")
+	})
+}

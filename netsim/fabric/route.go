@@ -146,14 +146,29 @@ func (n *Net) Reach(a, b int) bool {
 	return n.reaches(n.hosts[a], n.hosts[b])
 }
 
-func (n *Net) reaches(a, b *Host) bool {
+// Loss returns the mean fraction of packets that are currently lost from the host with index a to
+// the host with index b. It is 1 if Reach reports false.
+func (n *Net) Loss(a, b int) float64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if min(a, b) < 0 || max(a, b) >= len(n.hosts) {
+		return 1
+	}
+	from, to := n.hosts[a], n.hosts[b]
+	return 1 - n.deliveryRate(from, to, n.exactRoute(from, to))
+}
+
+func (n *Net) reaches(a, b *Host) bool { return n.connected(a, b, n.exactRoute(a, b)) }
+
+// exactRoute returns the hops from a to b in the current topology, regardless of Config.RouteLag.
+func (n *Net) exactRoute(a, b *Host) []*Host {
 	if n.cfg.Routing != Mesh || n.direct(a, b) {
-		return n.connected(a, b, n.staticRoute(a, b))
+		return n.staticRoute(a, b)
 	}
 	if n.exactGraph == nil || n.exactGraph.version != n.version {
 		n.exactGraph = n.buildGraph()
 	}
-	return n.connected(a, b, n.exactGraph.shortestPath(a, b))
+	return n.exactGraph.shortestPath(a, b)
 }
 
 // connected reports whether any packets get from a to b over the given hops.

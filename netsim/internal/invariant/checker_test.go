@@ -24,6 +24,7 @@ func (*fakeWorld) FaultsPending() bool                          { return false }
 func (*fakeWorld) Names(member.Set) []string                    { return nil }
 func (*fakeWorld) NameRobots(reason string) string              { return reason }
 func (*fakeWorld) Reach(int, int) bool                          { return true }
+func (*fakeWorld) Loss(int, int) float64                        { return 0 }
 func (*fakeWorld) Islands() [][]int                             { return [][]int{{0}} }
 func (*fakeWorld) Weakest(int) (near, far string, loss float64) { return "", "", 0 }
 func (w *fakeWorld) Exercised(string)                           {}
@@ -44,6 +45,7 @@ func (*fakeRobot) Returned() bool                 { return false }
 func (*fakeRobot) Left() bool                     { return false }
 func (*fakeRobot) WasOn(time.Duration) bool       { return true }
 func (*fakeRobot) Up() bool                       { return true }
+func (*fakeRobot) Paused() bool                   { return false }
 func (*fakeRobot) Armed() bool                    { return false }
 func (*fakeRobot) Unhealthy() bool                { return false }
 func (*fakeRobot) StoppedByHand() bool            { return false }

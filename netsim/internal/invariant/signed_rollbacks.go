@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
@@ -12,6 +13,10 @@ import (
 // locklessWindow is how long after a voter lacked a quorum it may still be rolling back without the
 // voter lock.
 const locklessWindow = 2 * time.Minute
+
+// usableLoss is the highest packet loss rate at which a voter must obtain the voter lock over a link.
+// If most packets are lost, TCP's backoff outlasts the timeout of a request.
+const usableLoss = 0.5
 
 // rollbacks tracks the rollbacks that operators have signed without a quorum.
 type rollbacks struct {
@@ -39,8 +44,12 @@ func (ws *rollbacks) lackedQuorum(now time.Duration) bool {
 	return ws.noQuorumAt > 0 && now-ws.noQuorumAt < locklessWindow
 }
 
-// connectedSeats counts the running voters that the voter m can reach, including m. The caller holds
-// mu.
+// connectedSeats counts the voters that can respond to the voter m in time, including m. The caller
+// holds mu.
 func (c *Checker) connectedSeats(m *Machine, v *node.View) int {
-	return 1 + len(slices.DeleteFunc(c.reachableVoters(m, v), func(voter *Machine) bool { return voter.Node() == nil }))
+	responds := func(voter *Machine) bool {
+		loss := max(c.cfg.Network.Loss(m.Host, voter.Host), c.cfg.Network.Loss(voter.Host, m.Host))
+		return voter.Node() != nil && !m.Paused() && !voter.Paused() && loss <= usableLoss
+	}
+	return 1 + len(lists.Filter(c.voters(v), responds))
 }

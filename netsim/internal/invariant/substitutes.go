@@ -33,7 +33,7 @@ func (c *Checker) noteAway() {
 		apart := !slices.Contains(c.live.core, r) || slices.ContainsFunc(leaders, func(l *Machine) bool {
 			return !slices.Contains(c.live.core, l) && (!c.connected(l, r) || slices.Contains(c.live.forked, l))
 		})
-		if v := r.LastView(); v != nil && (everyone || r.Node() == nil || !r.Up() || apart) {
+		if v := r.LastView(); v != nil && (everyone || r.Node() == nil || !r.Up() || r.Paused() || apart) {
 			away = away.With(int(v.Self))
 		}
 	}

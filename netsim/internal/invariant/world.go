@@ -58,6 +58,7 @@ type World interface {
 // Network reports the real connectivity between hosts. A *fabric.Net implements it.
 type Network interface {
 	Reach(from, to int) bool
+	Loss(from, to int) float64
 	Islands() [][]int
 	Weakest(from int) (near, far string, loss float64)
 }
@@ -96,6 +97,9 @@ type Process interface {
 	Returned() bool
 	// Up reports whether the node is running and not shutting down.
 	Up() bool
+	// Paused reports whether the fault pause is holding back all of the node's traffic. The Network
+	// still reports such a machine as reachable.
+	Paused() bool
 }
 
 // Node is the part of a *node.Node that the Checker queries.
