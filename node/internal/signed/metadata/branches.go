@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/canonical"
@@ -12,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
@@ -47,11 +50,33 @@ type branchResponse struct {
 	Repeat bool              `cbor:"2,keyasint"` // the discarded decisions came too early
 }
 
-// Branches spreads what remains of other histories, and on metered links also a roster that the voters
-// have not published; see ../DESIGN.md. Only a member that holds such documents sends requests.
+// Branches spreads what remains of other histories, and an unpublished roster that pulls would not
+// spread; see ../DESIGN.md. Only a member that holds such documents sends requests.
 type Branches struct {
 	Syncer  *Syncer
 	History *history.Log
+
+	// stalled is set while the voters of a large swarm fail to publish this node's roster. No robot
+	// of such a swarm pulls from an operator's node.
+	stalled atomic.Bool
+}
+
+// A publicationTimer measures how long a roster has been waiting for the voters.
+type publicationTimer struct {
+	published order.RosterRef // the roster that the order named at the time since
+	since     time.Time       // zero if no roster is waiting
+}
+
+// observe returns how long the node has had an unpublished roster while the voters published none.
+func (t *publicationTimer) observe(v *verified.View, now time.Time) time.Duration {
+	if !hasUnpublishedRoster(v) {
+		t.since = time.Time{}
+		return 0
+	}
+	if t.since.IsZero() || t.published != v.Order.Roster {
+		t.published, t.since = v.Order.Roster, now
+	}
+	return now.Sub(t.since)
 }
 
 // Protocols lists the protocols that Branches serves.
@@ -61,7 +86,9 @@ func (bs *Branches) Protocols() []rpc.Protocol {
 
 // Spread passes the branches on until ctx ends.
 func (bs *Branches) Spread(ctx context.Context) error {
-	s := spreader{Cluster: bs.Syncer.Cluster, History: bs.History, Log: bs.Syncer.Log, exchange: bs.offer, toOperators: true, holds: func(v *verified.View) (manifest.Digest, bool) {
+	c := bs.Syncer.Cluster
+	var waiting publicationTimer
+	s := spreader{Cluster: c, History: bs.History, Log: bs.Syncer.Log, exchange: bs.offer, toOperators: true, holds: func(v *verified.View) (manifest.Digest, bool) {
 		d := v.Split.Digest
 		if v.Split.Ordered != nil {
 			own := v.Trust.Ref().Digest
@@ -69,6 +96,12 @@ func (bs *Branches) Spread(ctx context.Context) error {
 		}
 		if hasUnpublishedRoster(v) {
 			d = manifest.Sum(append(d[:], v.RosterRef.Digest[:]...))
+		}
+		// Without the delay, every admission would make the operator's node upload several rosters.
+		stalled := waiting.observe(v, time.Now()) >= c.Timing.Call && c.IsLarge(v)
+		bs.stalled.Store(stalled)
+		if stalled {
+			d = manifest.Sum(d[:]) // another digest repeats the offers
 		}
 		return d, len(branchDigests(v)) > 0
 	}}
@@ -102,9 +135,9 @@ func (bs *Branches) offer(ctx context.Context, to envelope.Key) error {
 	c := bs.Syncer.Cluster
 	v := c.View()
 	q := branchOffer{Format: branchFormat, Digests: branchDigests(v), Genesis: v.GenesisRef}
-	// On other links, the periodic pulls spread the roster.
-	metered := c.Metered.Load() || c.IsMetered(to)
-	if metered && hasUnpublishedRoster(v) && len(q.Digests) < maxOfferedDigests {
+	// Otherwise the periodic pulls spread the roster.
+	needsOffer := c.Metered.Load() || c.IsMetered(to) || bs.stalled.Load()
+	if needsOffer && hasUnpublishedRoster(v) && len(q.Digests) < maxOfferedDigests {
 		q.Digests = append(q.Digests, v.RosterRef.Digest)
 	}
 	for _, d := range v.Split.Discarded {

@@ -149,7 +149,7 @@ func TestOnlyTheFounderPushesTheFirstOrder(t *testing.T) {
 	require.False(t, pushes(1, true))
 }
 
-func TestAnUnpublishedRosterIsOfferedOnlyOnAMeteredLink(t *testing.T) {
+func TestAnUnpublishedRosterIsOfferedOnlyIfPullsWouldMissIt(t *testing.T) {
 	c := clustertest.Mixed(t)
 	withOnline(t, c)
 	received := make(chan []manifest.Digest, 1)
@@ -168,6 +168,23 @@ func TestAnUnpublishedRosterIsOfferedOnlyOnAMeteredLink(t *testing.T) {
 	require.True(t, offers(1, true))
 	require.False(t, offers(1, false), "the periodic pulls spread the roster")
 	require.False(t, offers(0, true), "the order names the roster")
+	bs.stalled.Store(true)
+	require.True(t, offers(1, false))
+}
+
+func TestARosterWaitsOnlyWhileTheVotersPublishNone(t *testing.T) {
+	var timer publicationTimer
+	start := time.Now()
+	waited := func(second int, published, own uint64) time.Duration {
+		v := clustertest.View(1, nil)
+		v.Order.Roster.Epoch, v.RosterRef.Epoch = published, own
+		return timer.observe(v, start.Add(time.Duration(second)*time.Second))
+	}
+	require.Zero(t, waited(0, 1, 1))
+	require.Zero(t, waited(60, 1, 2))
+	require.Equal(t, 10*time.Second, waited(70, 1, 3))
+	require.Zero(t, waited(80, 2, 3), "the voters make progress")
+	require.Zero(t, waited(90, 3, 3))
 }
 
 func TestALaptopReportsOnlyItsOwnMergesAndRollbacks(t *testing.T) {
