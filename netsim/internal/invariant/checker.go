@@ -166,6 +166,7 @@ func (c *Checker) OnCommit(p *Payload, was PayloadState, what install.Payload) {
 	switch {
 	case h.returnsByHand(was, what.Release):
 		h.release(h.leftByHand.Digest).reverted = true
+	case h.rollback != nil && h.rollback.from == what.Release: // the command has yet to arrive
 	case was.Committed != what.Release && what.Release.Counter >= h.leftByHand.Counter:
 		h.leftByHand = manifest.Ref{}
 	}

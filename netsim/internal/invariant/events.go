@@ -236,6 +236,7 @@ func (c *Checker) OnActivate(p *Payload, was PayloadState, to install.Payload, b
 			list = append(list, newFinding("good-slot", "%s", text))
 		}
 		list = append(list, c.checkSwitch(p, h, v, was, to.Release)...)
+		h.noteUpdate(v, p.Component, to.Release)
 	}
 	c.mu.Unlock()
 	c.report(list)

@@ -35,7 +35,8 @@ type payloadHistory struct {
 	// leftByHand is the release that an operator has rolled back on this robot only, until the robot commits
 	// it again or a newer one.
 	leftByHand manifest.Ref
-	pairs      pairHistory // empty unless the scenario has settings
+	rollback   *RobotRollback // the command that is in progress, or nil
+	pairs      pairHistory    // empty unless the scenario has settings
 }
 
 // A releaseHistory is the history of one release on one payload.

@@ -111,13 +111,31 @@ func (c *Checker) OnRobotRollback(p *Payload, by string) (r *RobotRollback, fail
 	defer c.mu.Unlock()
 	h := c.historyOf(p)
 	before, requested := h.leftByHand, c.now()
-	h.leftByHand, r.tried = r.from, slices.Clone(h.pairs.started)
+	h.rollback = r
+	h.rollsBackFrom(r.from)
 	return r, func(refused bool) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
+		h.rollback = nil
 		if refused || c.lastCommand[p.Robot] < requested {
 			h.leftByHand = before
 		}
+	}
+}
+
+// rollsBackFrom sets the release that the rollback in progress must leave.
+func (h *payloadHistory) rollsBackFrom(release manifest.Ref) {
+	h.leftByHand, h.rollback.from, h.rollback.tried = release, release, slices.Clone(h.pairs.started)
+}
+
+// noteUpdate records a switch to the release to. The command names no release, so a rollback that is still
+// on its way applies to a newer release that the swarm installs meanwhile.
+func (h *payloadHistory) noteUpdate(v *node.View, component string, to manifest.Ref) {
+	if h.rollback == nil || v == nil || v.Order == nil || to.Counter <= h.rollback.from.Counter {
+		return
+	}
+	if r := v.Order.Rollout; activeIn(v.Order, component) == to || r != nil && r.Release == to {
+		h.rollsBackFrom(to)
 	}
 }
 
@@ -128,6 +146,7 @@ func (c *Checker) OnRobotRollbackSucceeded(r *RobotRollback) {
 	c.cfg.World.Exercised("exit-code-is-true")
 	c.mu.Lock()
 	h := c.historyOf(p)
+	h.rollback = nil
 	now, ran, least := h.pairs.current(), h.lastTrial, c.leastTrial(s.Running.Digest)
 	c.mu.Unlock()
 	switch {
