@@ -114,6 +114,7 @@ func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 			r := x.last.Rollout
 			// A discarded history may have a rollout with the same ID.
 			latest := x.id == o.Rollouts && o.Rollout != nil && (o.Rollout.ID != x.id || o.Rollout.Plan == r.Plan)
+			latest = latest && !c.orders.discarded(x.completedAt) // the order may show a concurrent rollout instead
 			if latest && r.Release.Counter > max(a.Active.Counter, s.Committed.Counter) && !o.Quarantined(r.Release.Digest) && !h.release(r.Release.Digest).reverted {
 				return unsettled(s, false, true, r.Release.Version)
 			}
