@@ -2,6 +2,7 @@ package invariant
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -56,6 +57,14 @@ type rolloutHistory struct {
 	stages     []stageRecord // oldest first
 	last       *order.Order
 	position   Position // of last
+	// hiddenAt is when the orders began to show another rollout, or 0 if the last two orders showed this one.
+	hiddenAt time.Duration
+}
+
+// earliestChange returns the earliest time at which the change that the newest order shows can have
+// happened. An order shows only one rollout, but a concurrent one can pass a stage meanwhile.
+func (c *rolloutHistory) earliestChange(now time.Duration) time.Duration {
+	return cmp.Or(c.hiddenAt, now)
 }
 
 // A stageRecord identifies one stage of a rollout, and holds the robots of all batches up to and
@@ -184,6 +193,7 @@ func (b *orders) learn(who string, p *proof, now time.Duration) (findings []find
 		b.active[c.Active.Digest] = true
 	}
 	if b.position.Before(p.position()) {
+		b.noteHidden(o, now)
 		b.newest, b.since, b.position = o, now, p.position()
 	}
 	if o.Rollout == nil {
@@ -194,6 +204,18 @@ func (b *orders) learn(who string, p *proof, now time.Duration) (findings []find
 		c.batch, c.openedAt = o.Rollout.Batch, now
 	}
 	return append(findings, more...), over
+}
+
+// noteHidden records whether the order next, which follows the newest one, still shows the same rollout.
+func (b *orders) noteHidden(next *order.Order, now time.Duration) {
+	if b.newest == nil || b.newest.Rollout == nil {
+		return
+	}
+	shown := keyOf(b.newest.Rollout)
+	if next.Rollout != nil && keyOf(next.Rollout) == shown {
+		now = 0
+	}
+	b.rollouts[shown].hiddenAt = now
 }
 
 // remember adds the order at a position to the history, unless it is there.

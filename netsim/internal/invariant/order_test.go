@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -201,6 +202,23 @@ func TestCompletedStagesAreRecorded(t *testing.T) {
 	require.Empty(t, see(6, order.Canary, 0, 7, 8), "somebody who is behind shows nothing new")
 	require.Equal(t, []int{7, 8}, b.rollouts[keyOf(b.newest.Rollout)].openedBefore(order.Wave, 1).All())
 	require.Len(t, see(9, order.Wave, 2, 7, 8, 9, 10), 1, "wave 1 is over")
+}
+
+func TestHiddenRolloutMayHaveChangedEarlier(t *testing.T) {
+	b := newOrders()
+	app, nav := &order.Rollout{ID: 1, Component: "app", Start: 4}, &order.Rollout{ID: 2, Component: "nav", Start: 6}
+	// Each order is seen at the second that equals its index.
+	earliest := func(index uint64, r *order.Rollout) time.Duration {
+		now := time.Duration(index) * time.Second
+		b.learn("a", proofFor(signed(at(index, r), 0, 1, 2)), now)
+		return b.rollouts[keyOf(r)].earliestChange(now)
+	}
+	require.Equal(t, 4*time.Second, earliest(4, app))
+	require.Equal(t, 5*time.Second, earliest(5, app))
+	require.Equal(t, 6*time.Second, earliest(6, nav))
+	require.Equal(t, 7*time.Second, earliest(7, nav))
+	require.Equal(t, 6*time.Second, earliest(20, app), "the orders have shown nav since then")
+	require.Equal(t, 21*time.Second, earliest(21, app))
 }
 
 // The canaries may all be deferred in the order that ends the verification.
