@@ -94,6 +94,12 @@ func (h *shrinker) shrink(ctx context.Context) (*scenario.Scenario, error) {
 	began := time.Now()
 	var err error
 	h.kind, h.unmet, err = h.classify(ctx, s)
+	if err == nil && h.kind == "" && ctx.Err() == nil {
+		// Expanding the faults can change the order of simultaneous events, and thus hide the failure.
+		s, began = h.from.Clone(), time.Now()
+		s.Seed = h.seed
+		h.kind, h.unmet, err = h.classify(ctx, s)
+	}
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)

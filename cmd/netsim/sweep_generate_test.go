@@ -63,6 +63,28 @@ func TestGeneratedFailureIsSavedAndShrunk(t *testing.T) {
 	require.Empty(t, small.Story)
 }
 
+// A failure that depends on the order of simultaneous events can vanish when the faults are expanded.
+func TestFailureOfRepeatingFaultIsShrunk(t *testing.T) {
+	withChild(t, `if grep -q every:; then echo '{"report": {"violations": [{"invariant": "good-slot"}]}}'; else echo '{"report": {}}'; fi`)
+	path := filepath.Join(t.TempDir(), "repeats.yaml")
+	require.NoError(t, os.WriteFile(path, []byte(`
+name: repeats
+about: Robots restart repeatedly.
+releases: [{version: "1.0"}]
+fleet: [{name: cart, count: 5}]
+faults:
+  - {at: 20s, pick: cart-1, crash: {restart: 2s}}
+  - {from: 15s, every: 25s, times: 3, pick: cart-1, restart: {down: 1s}}
+`), 0o644))
+	code, out, errs := play(t, "shrink", path, "--seed", "3")
+	require.Zero(t, code, errs)
+	small, err := scenario.Parse("small", []byte(out))
+	require.NoError(t, err)
+	require.EqualValues(t, 3, small.Seed)
+	require.Len(t, small.Faults, 1)
+	require.NotZero(t, small.Faults[0].Every)
+}
+
 func TestSweepWithoutExactReplayOmitsWhatItCannotRun(t *testing.T) {
 	withChild(t, `if grep -qE 'clock:|disk_full:|bad_write:'; then exit 1; fi; echo '{"report": {}}'`)
 	exactEngine := makeEngine
