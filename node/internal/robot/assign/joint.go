@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/robot/pair"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -32,6 +33,8 @@ func (f *Facts) join(c *Component, settings update.Event) joint {
 	}
 	w, due := j.nextRelease()
 	switch {
+	case due && j.armedWithoutActiveSettings(w):
+		j.Event = awaitingSettings(w) // this ends the request, and the next decision pairs them
 	case c.switching():
 		j.finishSwitch()
 	case !due, j.settlesForActivePair(w):
@@ -91,6 +94,21 @@ func (j *joint) settlesForActivePair(w update.Wanted) bool {
 	offered := c.hasFailed(w.Release.Digest) && c.Pairs.Offered.Release == w.Release.Digest
 	failed := offered && slices.Contains(c.Pairs.Failed, c.Values[j.goal.release].Values)
 	return failed && program.Active == c.Committed && settings.Active == j.goal.release
+}
+
+// armedWithoutActiveSettings reports whether a first install has requested its switch with other values
+// than those of the settings that have become active since.
+func (j *joint) armedWithoutActiveSettings(w update.Wanted) bool {
+	c, s := j.program, j.facts.Settings
+	if c.Installed || c.Phase != member.Armed || w.Kind == update.Revert || !j.goal.due || j.goal.rollingOut() {
+		return false
+	}
+	has, paired := c.Pairs.Overrides.Lookup(c.Release.Digest, s.Linked)
+	if !paired {
+		has = c.Values[s.Runs].Settings
+	}
+	gets, staged := c.Values[j.goal.release]
+	return !staged || gets.Values != has.Values
 }
 
 // finishSwitch leaves the stored pairs alone, because a program's values must not change in a switch.
