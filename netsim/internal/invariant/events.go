@@ -148,7 +148,7 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 	if !unreplaced {
 		robots = robots.Minus(skipped)
 	}
-	passedAt := c.orders.rollouts[keyOf(r)].earliestChange(c.now())
+	earliestPass := c.orders.rollouts[keyOf(r)].earliestChange(c.now())
 	var results []robotResult
 	for _, i := range robots.All() {
 		if v.Roster == nil || i >= len(v.Roster.Members) {
@@ -171,7 +171,7 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 			t := h.release(r.Release.Digest)
 			// A robot that continues an interrupted trial, or whose settings follow without a batch, counts as
 			// deferred until the leader learns of its commit.
-			deferred := h.trying == r.Release && (h.interrupted || p.StoppedByHand() || h.outsideBatch) && t.longest(passedAt) < reportDelay
+			deferred := h.trying == r.Release && (h.interrupted || p.StoppedByHand() || h.outsideBatch) && t.longest(earliestPass) < reportDelay
 			if t.reverted && p.isSettings() && c.failsByItself(robot) {
 				continue // the failure proves nothing about the settings, so the robot counts as deferred
 			}
