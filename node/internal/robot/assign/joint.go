@@ -96,19 +96,18 @@ func (j *joint) settlesForActivePair(w update.Wanted) bool {
 	return failed && program.Active == c.Committed && settings.Active == j.goal.release
 }
 
-// armedWithoutActiveSettings reports whether a first install has requested its switch with other values
-// than those of the settings that have become active since.
+// armedWithoutActiveSettings reports whether a first install has requested its switch, although settings have
+// become active since that it would wait for, or be paired with. It asks pairOrWait, which decides after the
+// withdrawal: with any other test, the program could withdraw and repeat its request without end.
 func (j *joint) armedWithoutActiveSettings(w update.Wanted) bool {
-	c, s := j.program, j.facts.Settings
+	c := j.program
 	if c.Installed || c.Phase != member.Armed || w.Kind == update.Revert || !j.goal.due || j.goal.rollingOut() {
 		return false
 	}
-	has, paired := c.Pairs.Overrides.Lookup(c.Release.Digest, s.Linked)
-	if !paired {
-		has = c.Values[s.Runs].Settings
-	}
-	gets, staged := c.Values[j.goal.release]
-	return !staged || gets.Values != has.Values
+	unarmed := *j
+	unarmed.pairOrWait(w)
+	next, decided := unarmed.Event.(update.Wanted)
+	return !decided || next.Unconfigured || unarmed.Prepare != nil && !slices.Equal(unarmed.Prepare.Pairs.Overrides, c.Pairs.Overrides)
 }
 
 // finishSwitch leaves the stored pairs alone, because a program's values must not change in a switch.

@@ -13,6 +13,7 @@ import (
 // readSettings reads the keys that only the line "robot settings" has:
 //
 //	staged=V      the other slot holds V
+//	linked=V      V is linked in place of the committed settings, as during its trial
 //	restarts      a switch to the other slot would restart a program
 //	inconclusive  the last trial has failed, but a program may have failed by itself
 func (w *world) readSettings(l line) {
@@ -20,6 +21,9 @@ func (w *world) readSettings(l line) {
 	s.Restarts, s.Inconclusive = l.has("restarts"), l.has("inconclusive")
 	if l.has("staged") {
 		s.Staged = append(s.Staged, l.ref("staged"))
+	}
+	if l.has("linked") {
+		s.Linked = l.ref("linked").Digest
 	}
 }
 
@@ -30,6 +34,7 @@ func (w *world) readSettings(l line) {
 //	next-with=V      so does the release of the current or last update
 //	before-with=V    so does the previous release
 //	after=V/W        once W is linked, the committed release runs with V
+//	next-after=V/W   so does the release of the current or last update
 //	offered=R/V      the last offer was release R with V, which is "none" for no settings
 //	failed-with=V,V  that release has failed with these values
 //	retry=V          V is retried once that release is committed
@@ -72,6 +77,9 @@ func (w *world) readPairing(c *Component, l line) {
 	}
 	if settings, linked, ok := strings.Cut(l.args["after"], "/"); ok {
 		override(c.Committed, settings, ref(s.Name, linked).Digest)
+	}
+	if settings, linked, ok := strings.Cut(l.args["next-after"], "/"); ok {
+		override(c.Release, settings, ref(s.Name, linked).Digest)
 	}
 	if release, settings, ok := strings.Cut(l.args["offered"], "/"); ok {
 		c.Pairs.Offered = pair.Pair{Release: ref(c.Name, release).Digest, Settings: settingsOf(settings)}
