@@ -57,8 +57,7 @@ func (h *watchdog) watch(b Bubble) {
 		}
 		rtStall += int64(every - charged) // the runtime counts real time
 		if stood += charged; stood > b.Stall {
-			dump(fmt.Sprintf("virtual time has been stuck at %s for %v of real time: a goroutine is spinning, or is waiting for a mutex or for something outside the synctest bubble"+
-				"waits for a mutex, or for something outside the bubble",
+			dump(fmt.Sprintf("virtual time has been stuck at %s for %v of real time: a goroutine is spinning, or is waiting for a mutex or for something outside the synctest bubble",
 				time.Unix(0, last).UTC().Format(time.RFC3339Nano), stood.Round(time.Millisecond)))
 			os.Exit(ExitStalled)
 		}
