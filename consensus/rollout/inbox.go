@@ -134,6 +134,8 @@ func (s *State) matters(h *member.Health, t int64, exposed bool) bool {
 		return true
 	case max(after.Phase, member.Staged) != max(rec.Phase, member.Staged), after.committed() != rec.committed():
 		return true
+	case after.Phase == member.Armed && !member.SameStart(after.Sequence, rec.Sequence): // the voters wait for it
+		return true
 	case s.clockAt(t)-rec.SeenAt >= refreshInterval(&r.Plan, s.statusOf(h.Robot) == inFlight):
 		return after.Phase >= member.Armed || after.committed()
 	}

@@ -50,3 +50,35 @@ func TestTheLeaderLogsWhyARobotWaitsOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestARobotThatRestartsWhileArmedNeedsItsNewRequestLogged(t *testing.T) {
+	for name, overdue := range map[string]bool{"in time": false, "overdue": true} {
+		t.Run(name, func(t *testing.T) {
+			g := newRig(t, 20, 4, 2)
+			g.release("1.0.0", 1)
+			require.NoError(t, g.apply(g.startOf("1.0.0", func(p *Plan, _ *Extract) {
+				p.InstallDeadlineSeconds, p.SilenceDeadlineSeconds = 30, 1000
+			})))
+			robot := members(g.untilBatch(order.Canary).Open)[0]
+			armed := func() []byte { return g.health(robot, func(h *member.Health) { h.Phase = member.Armed }) }
+			awaited := func() bool {
+				return g.state.AwaitsSwitch(g.state.Rollout.ID, &order.Armed{Robot: robot, Sequence: g.sequence[robot]})
+			}
+			require.NoError(t, g.observe(armed()))
+			require.True(t, awaited())
+
+			g.sequence[robot] = member.FirstSequence(1)
+			require.False(t, awaited(), "the log shows the request of the previous start")
+			if overdue {
+				g.pass(600)
+				require.NoError(t, g.observe(armed()))
+			} else {
+				l := newLeader(g)
+				l.say(armed())
+				l.until(l.at.Add(2 * BatchDelay))
+			}
+			require.True(t, g.state.HasArmed(g.state.Rollout.ID, robot))
+			require.Equal(t, !overdue, awaited())
+		})
+	}
+}

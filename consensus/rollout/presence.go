@@ -57,11 +57,26 @@ func (s *State) vacancies() (out member.Set) {
 }
 
 // HasArmed reports whether robot i is in the open batch of a rollout, and the log shows that it has
-// requested its switch. From IntermittentLevel on, a voter permits the switch only then.
+// requested its switch. From IntermittentLevel on, a voter permits no switch before that; see AwaitsSwitch.
 func (s *State) HasArmed(rollout uint64, i member.Index) bool {
 	return slices.ContainsFunc(s.openRollouts(), func(r *Rollout) bool {
 		at, found := r.record(i)
 		return r.ID == rollout && r.Open.Has(int(i)) && found && r.Records[at].Phase == member.Armed
+	})
+}
+
+// AwaitsSwitch is like HasArmed, and also requires that the batch still waits for the switch that a requests.
+// A request that was logged before the robot restarted does not count, because the robot's next report may
+// defer it. In either case the batch could end, and its stage pass, while the robot is on trial.
+func (s *State) AwaitsSwitch(rollout uint64, a *order.Armed) bool {
+	return s.HasArmed(rollout, a.Robot) && slices.ContainsFunc(s.openRollouts(), func(r *Rollout) bool {
+		if r.ID != rollout {
+			return false
+		}
+		at, _ := r.record(a.Robot)
+		s, rec := s.withRollout(r), &r.Records[at]
+		overdue := s.statusOf(a.Robot) == deferred && s.armedTooLong(rec)
+		return member.SameStart(rec.Sequence, a.Sequence) && !overdue
 	})
 }
 

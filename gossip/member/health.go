@@ -75,6 +75,14 @@ type Metric struct {
 	Scale uint8 // 0 to 9
 }
 
+// FirstSequence returns the number that a node counts its reports from after the given number of starts.
+func FirstSequence(starts uint64) uint64 { return starts << sequenceBitsPerStart }
+
+// SameStart reports whether a node has not restarted between two values of Health.Sequence.
+func SameStart(a, b uint64) bool { return a>>sequenceBitsPerStart == b>>sequenceBitsPerStart }
+
+const sequenceBitsPerStart = 32
+
 // Health is a robot's signed report on one component. Reports are ordered only by Sequence, which
 // never decreases, even across reboots.
 type Health struct {

@@ -38,7 +38,7 @@ func (rs *Service) Send(ctx context.Context) error {
 		rs.Log.Error("cannot update the start counter; numbering reports by the clock instead", "err", err)
 	}
 	boot := randomUint64()
-	sequence, round := boots<<32, 0
+	sequence, round := member.FirstSequence(boots), 0
 	lastSent, repeats := time.Time{}, 0
 	tick := time.NewTimer(0)
 	defer tick.Stop()

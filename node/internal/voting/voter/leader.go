@@ -187,7 +187,7 @@ func (ab *arbiter) isUnlogged(v *verified.View, a *order.Armed) bool {
 	if r == nil || r.Release.Digest != a.Release || r.Status != order.Running || !r.Open.Has(int(a.Robot)) {
 		return false
 	}
-	return replica == nil || !replica.State().HasArmed(r.ID, a.Robot)
+	return replica == nil || !replica.State().AwaitsSwitch(r.ID, a)
 }
 
 // awaitLogged waits until isUnlogged is false, for at most half of a request's timeout.
