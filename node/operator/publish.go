@@ -57,8 +57,9 @@ func (v *Operator) Publish(ctx context.Context, next *trust.Bundle) (*api.Outcom
 }
 
 // publishOwn publishes through the operator's node. That node may respond before a slow mesh has
-// elected a leader, so publishOwn retries while a quorum is reachable. It also retries if a slow node
-// has reached its own time limit while it verified large metadata.
+// elected a leader, so publishOwn retries while a quorum is reachable, or the node is about to replace
+// the voting laptop. It also retries if a slow node has reached its own time limit while it verified
+// large metadata.
 func (v *Operator) publishOwn(ctx context.Context, next *trust.Bundle) (*api.Outcome, error) {
 	for try := 1; ; try++ {
 		done, err := v.Client.PublishTrust(ctx, next.Encode())
@@ -69,7 +70,7 @@ func (v *Operator) publishOwn(ctx context.Context, next *trust.Bundle) (*api.Out
 			return done, err
 		}
 		s, err := v.Client.Status(ctx)
-		if err != nil || s.Order == nil || !s.Quorum.OK {
+		if err != nil || s.Order == nil || !s.Quorum.OK && !mayTakeTurn(s) {
 			return done, err
 		}
 		v.notify("waiting for the voters to accept the trust metadata: %s", s.Quorum.Text)

@@ -155,6 +155,37 @@ func TestPublishRetriesWhenTheAgentReachesItsOwnTimeLimit(t *testing.T) {
 	}
 }
 
+// The voting laptop may count as online until the first attempt ends. The agent then replaces it.
+func TestPublishWaitsWhileThisLaptopBecomesTheVoter(t *testing.T) {
+	for name, c := range map[string]struct {
+		takesTurns bool
+		alive      int
+		published  bool
+	}{
+		"in the lab":      {true, 2, true},
+		"outside the lab": {true, 1, false},
+		"ordinary swarm":  {false, 2, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := node.Status{Self: node.Self{Operator: true}, Order: &node.OrderView{}, Quorum: node.Quorum{TakesTurns: c.takesTurns}}
+			s.Members.Robots, s.Members.Alive = 1, c.alive
+			attempts := 0
+			v := &Operator{Client: api.Dial(agentServing(t, func(w http.ResponseWriter, q *http.Request) {
+				var out any = s
+				if q.Method == http.MethodPost {
+					attempts++
+					out = api.Outcome{Schema: api.DoneSchema, Published: attempts > 1}
+				}
+				require.NoError(t, json.NewEncoder(w).Encode(out))
+			}))}
+			defer v.Client.Close()
+			done, err := v.Publish(t.Context(), &trust.Bundle{})
+			require.NoError(t, err)
+			require.Equal(t, c.published, done.Published)
+		})
+	}
+}
+
 func newTestKey(seed byte) ed25519.PrivateKey {
 	s := make([]byte, ed25519.SeedSize)
 	s[0] = seed

@@ -67,7 +67,7 @@ func (v *Operator) TakeTurn(ctx context.Context) error {
 		if v.Status = s; !s.Quorum.TakesTurns {
 			return v.Refresh(ctx)
 		}
-		if s.Members.Alive > 1 || s.Members.Robots == 0 { // a laptop outside the lab would split the swarm's history
+		if mayTakeTurn(s) {
 			v.notify("%s is not online, so this laptop becomes the voter", s.Quorum.Voters[0].ID)
 			_, err := v.SetVoters(ctx, []member.ID{s.Self.ID})
 			return err
@@ -78,6 +78,12 @@ func (v *Operator) TakeTurn(ctx context.Context) error {
 	}
 	return problem(api.NoQuorum, "switch on a robot, or connect this laptop to the robots' network; to continue without them, run: starling voters set laptop",
 		"nothing was changed: this laptop reaches neither a robot nor %s, which has the latest decisions", v.Status.Quorum.Voters[0].ID)
+}
+
+// mayTakeTurn reports whether this laptop can replace the offline voter of a development swarm now. A laptop
+// outside the lab cannot, because it would split the swarm's history.
+func mayTakeTurn(s *node.Status) bool {
+	return s.Quorum.TakesTurns && (s.Members.Alive > 1 || s.Members.Robots == 0)
 }
 
 // quorumPossible reports whether the live voters and those not yet contacted would form a quorum.
