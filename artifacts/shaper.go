@@ -148,7 +148,7 @@ func estimateSenders(members, served int) int {
 // members.
 func (p *shaper) wait(ctx context.Context, c pace.Class, peer string, n int) error {
 	for !p.unlimited.Load() {
-		d, changed := p.take(c, peer, n)
+		d, changed := p.take(ctx, c, peer, n)
 		if d <= 0 {
 			return ctx.Err()
 		}
@@ -173,10 +173,14 @@ func (p *shaper) wait(ctx context.Context, c pace.Class, peer string, n int) err
 }
 
 // take reserves n bytes and returns the delay before they may be sent. The returned channel is
-// closed when the limits change, and the delay is then no longer valid.
-func (p *shaper) take(c pace.Class, peer string, n int) (wait time.Duration, changed <-chan struct{}) {
+// closed when the limits change, and the delay is then no longer valid. A request waits for gossip and
+// Raft for at most half of its remaining time, so that its response can still arrive.
+func (p *shaper) take(ctx context.Context, c pace.Class, peer string, n int) (wait time.Duration, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if end, ok := ctx.Deadline(); ok && c == pace.Talk {
+		return p.s.TakeTalk(time.Now(), n, time.Until(end)/2), p.changed.Next()
+	}
 	return p.s.Take(time.Now(), c, peer, n), p.changed.Next()
 }
 
@@ -195,8 +199,8 @@ func (p *shaper) forget(peer string) {
 // Wait blocks until n bytes of traffic class c may be sent, or returns ctx's error. It is for
 // traffic other than images. If no rate limit is set, it returns immediately. Class pace.Control
 // never waits, but it delays images and class pace.Talk. Class pace.Talk (requests between nodes)
-// waits for earlier Talk and Control traffic. Class pace.Manifest (documents) waits for earlier
-// documents.
+// waits for earlier Talk, and until halfway to ctx's deadline for Control traffic. Class pace.Manifest
+// (documents) waits for earlier documents.
 func (x *Exchange) Wait(ctx context.Context, c pace.Class, n int) error {
 	if c == pace.Talk && x.upShaper.limitsControl() {
 		x.upShaper.refreshHealth() // also accounts for recent gossip traffic

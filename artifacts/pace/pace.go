@@ -18,7 +18,10 @@
 // The types are state machines without a clock or I/O. They are not safe for concurrent use.
 package pace
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // A Class is a traffic class. Lower values have higher priority.
 type Class uint8
@@ -77,7 +80,8 @@ type Shaper struct {
 	limits        Limits
 	node          bucket
 	control       bucket
-	talkPaid      int // bytes already charged as Talk that will be sent as Control
+	talk          bucket // like control, but without Control traffic
+	talkPaid      int    // bytes already charged as Talk that will be sent as Control
 	manifests     bucket
 	peers         map[string]*bucket // kept until Forget
 	governor      Governor
@@ -99,6 +103,7 @@ func (s *Shaper) SetLimits(limits Limits) {
 	s.limits = limits
 	s.node.set(s.rate())
 	s.control.set(limits.Control)
+	s.talk.set(limits.Control)
 	s.manifests.set(limits.Node / manifestShare)
 	for _, b := range s.peers {
 		b.set(limits.Peer)
@@ -111,10 +116,7 @@ func (s *Shaper) SetLimits(limits Limits) {
 // request.
 func (s *Shaper) Take(now time.Time, class Class, peer string, n int) (wait time.Duration) {
 	if class == Talk {
-		wait = s.control.take(now, 0)
-		s.control.take(now, n)
-		s.talkPaid += n
-		return wait
+		return s.TakeTalk(now, n, math.MaxInt64)
 	}
 	wait = s.node.take(now, n)
 	switch class {
@@ -139,6 +141,17 @@ func (s *Shaper) Take(now time.Time, class Class, peer string, n int) (wait time
 	return max(wait, b.take(now, n))
 }
 
+// TakeTalk is like Take for class Talk, but Control traffic delays the request by at most patience. Earlier
+// Talk may delay it further. A request with a deadline needs this: if Control traffic alone exceeds the
+// limit, as on a Raft leader, the full delay could be too long for every attempt.
+func (s *Shaper) TakeTalk(now time.Time, n int, patience time.Duration) (wait time.Duration) {
+	wait = max(s.talk.take(now, 0), min(s.control.take(now, 0), patience))
+	s.talk.take(now, n)
+	s.control.take(now, n)
+	s.talkPaid += n
+	return wait
+}
+
 // charge deducts n bytes of Control traffic from the control token bucket. It skips bytes that Take
 // has already deducted as class Talk. The bucket's debt is capped at the number of bytes that it
 // can repay in the time maxDebt. Bytes that were deducted as Talk but not sent yet remain as a
@@ -157,6 +170,7 @@ func (s *Shaper) charge(now time.Time, n int) {
 func (s *Shaper) Give(class Class, peer string, n int) {
 	if class == Talk {
 		s.control.refund(n)
+		s.talk.refund(n)
 		s.talkPaid = max(0, s.talkPaid-n)
 		return
 	}

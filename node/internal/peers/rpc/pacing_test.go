@@ -39,3 +39,19 @@ func TestRequestsRespectTheControlRateLimit(t *testing.T) {
 		})
 	}
 }
+
+// A leader's Raft traffic alone can exceed the limit for as long as it leads.
+func TestRaftTrafficLeavesARequestHalfOfItsTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &Client{}
+		var err error
+		n.Limiter, err = artifacts.New(artifacts.Config{Peers: struct{ artifacts.Peers }{}, ControlBytesPerSec: 1000})
+		require.NoError(t, err)
+		n.Charge(1 << 20)
+		ctx, cancel := context.WithTimeout(t.Context(), 6*time.Second)
+		defer cancel()
+		began := time.Now()
+		require.NoError(t, n.paceRequest(ctx, 100))
+		require.Equal(t, 3*time.Second, time.Since(began))
+	})
+}
