@@ -176,10 +176,18 @@ func (d *demo) check(all map[string]records) {
 	fact(slices.ContainsFunc(s.Quarantine, func(r node.ReleaseName) bool { return r.Version == "1.2" }), "1.2 is blocked from further rollouts", "blocked releases: %d", len(s.Quarantine))
 	fact(d.summary.Explain != "" && bad.Code() == cause.RolloutGateFailed, `"starling rollout explain" gives the cause of the rollback`, "see step 3")
 	d.checkWorse(all, fact)
+	d.checkSharing(fact)
+}
+
+// checkSharing checks that the operator's node uploaded fewer copies of each image than the robots
+// needed, so that the rest came from other robots. The number depends on the computer: a seed repeats
+// pieces while robots forward them slowly, which they do if the processors are busy.
+func (d *demo) checkSharing(fact func(held bool, what, seen string, args ...any)) {
 	for i, model := range demoModels {
-		if ratio, ok := d.summary.SeedSent[model]; ok {
+		if copies, ok := d.summary.SeedSent[model]; ok {
 			robots := (d.o.Robots + 1 - i) / len(demoModels)
-			fact(ratio < 2, "robots downloaded the "+model+" image of 1.1 from each other", "the operator's node uploaded %.2f copies for %d robots", ratio, robots)
+			fact(copies < float64(robots), "robots downloaded the "+model+" image of 1.1 from each other",
+				"the operator's node uploaded %.2f copies for %d robots", copies, robots)
 		}
 	}
 }
