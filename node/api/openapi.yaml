@@ -3048,6 +3048,11 @@ components:
         no_components:
           type: boolean
           description: '`no_components` reports that `reports` is empty because the member has no component to report on.'
+        awaited_reports:
+          type: array
+          items:
+            type: string
+          description: '`awaited_reports` names the components that the robot had before its restart in the last minute, and on which it has not reported since. Whether it still has them is unknown.'
         goodbye:
           type: boolean
           description: '`goodbye` reports that an offline member announced its shutdown, to this node or to another.'
@@ -3118,6 +3123,11 @@ components:
         no_components:
           type: boolean
           description: '`no_components` reports that `reports` is empty because the member has no component to report on.'
+        awaited_reports:
+          type: array
+          items:
+            type: string
+          description: '`awaited_reports` names the components that the robot had before its restart in the last minute, and on which it has not reported since. Whether it still has them is unknown.'
         goodbye:
           type: boolean
           description: '`goodbye` reports that an offline member announced its shutdown, to this node or to another.'

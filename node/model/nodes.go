@@ -51,6 +51,9 @@ type NodeView struct {
 	Targets []Target `json:"targets,omitempty"`
 	// NoComponents reports that Reports is empty because the member has no component to report on.
 	NoComponents bool `json:"no_components,omitempty"`
+	// AwaitedReports names the components that the robot had before its restart in the last minute, and on
+	// which it has not reported since. Whether it still has them is unknown.
+	AwaitedReports []string `json:"awaited_reports,omitempty"`
 	// Goodbye reports that an offline member announced its shutdown, to this node or to another.
 	Goodbye bool `json:"goodbye,omitempty"`
 	// Relayed reports that the member is online through relays, because other members cannot connect

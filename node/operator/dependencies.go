@@ -103,11 +103,12 @@ func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes, settings ma
 				continue
 			}
 			at := slices.IndexFunc(w.Reports, func(r node.ReportView) bool { return r.Component == n.Component })
+			unknown := len(w.Reports) == 0 || slices.Contains(w.AwaitedReports, n.Component)
 			var list *[]string
 			switch {
-			case len(w.Reports) == 0 && on: // no report: assume that the robot follows the swarm
+			case unknown && on: // assume that the robot follows the swarm
 				continue
-			case len(w.Reports) > 0 && at < 0:
+			case !unknown && at < 0:
 				list, s.full = &s.without, s.full || len(w.Reports) >= member.MaxComponents
 			case n.Component == rel.Component, awaited, at >= 0 && w.Reports[at].Running != nil && w.Reports[at].Running.Counter >= n.Counter:
 				continue

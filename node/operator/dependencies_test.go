@@ -99,6 +99,22 @@ func TestPlanNamesRobotsWithoutTheComponent(t *testing.T) {
 	require.ErrorContains(t, checkNeedsSatisfiable(v, p), "no robot can install app 1.1 now: component app is not configured on r01 r02 r03")
 }
 
+// A robot sends one report for each component, so for a moment after its restart only some are known.
+func TestAnAwaitedReportIsNoMissingComponent(t *testing.T) {
+	v, p, all := newField(t, Selector{}, nil)
+	p.Release.Needs = []manifest.Need{{Component: "models", Counter: 21}}
+	v.Status.Components = []node.SwarmComponent{{Name: "models", Active: &node.ReleaseName{Version: "2.1", Counter: 21, Digest: manifest.Sum(nil)}}}
+	for i := range all.Nodes {
+		all.Nodes[i].Role = "robot"
+		all.Nodes[i].Reports, all.Nodes[i].AwaitedReports = []node.ReportView{{Component: "system"}}, []string{"app", "models"}
+	}
+	all.Nodes[6].AwaitedReports = []string{"models"}
+	p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all, manifest.Ref{})
+	divide(t, v, p, all)
+	require.NoError(t, checkNeedsSatisfiable(v, p))
+	require.Equal(t, []unmetNeed{{need: manifest.Need{Component: "app"}, without: []string{"r07"}}}, p.unmet)
+}
+
 // Older versions of Starling cannot read a release with dependencies.
 func TestNeedsTakeAFeatureLevel(t *testing.T) {
 	s := &node.Status{Swarm: "orchard", Order: &node.OrderView{Level: rollout.ChoiceLevel - 1}}

@@ -149,11 +149,11 @@ func completeDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 // checkDraft fills in the draft's roster extract (its copy of the roster data), preview and cost.
 // It rejects a plan that cannot succeed.
 func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
-	all, err := v.Client.Nodes(ctx)
-	if err != nil {
+	if err := p.queryRobots(ctx, v); err != nil {
 		return nil, err
 	}
-	if err := p.queryRobots(ctx, v); err != nil {
+	all, err := v.Client.Nodes(ctx) // after the queries, which give reports in transit time to arrive
+	if err != nil {
 		return nil, err
 	}
 	if err := p.checkAgentComponent(ctx, v, all); err != nil {

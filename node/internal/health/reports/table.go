@@ -30,6 +30,8 @@ type robotState struct {
 	bootedAt time.Time     // when the first report of latest.Boot arrived
 }
 
+func (s robotState) hasJustStarted() bool { return time.Since(s.bootedAt) < restartGrace }
+
 // NewTable returns an empty Table.
 func NewTable() *Table {
 	return &Table{t: member.NewTable(), robots: map[member.Index]robotState{}}
@@ -135,6 +137,20 @@ func (h *Table) newest(i member.Index, component string, grace time.Duration) (m
 		return member.Report{}, s.at, false
 	}
 	return r, s.at, true
+}
+
+// Awaited returns, by robot, the components whose reports are hidden since a restart while the reports
+// that replace them may still arrive. A robot sends each report separately.
+func (h *Table) Awaited() map[member.Index][]string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	out := map[member.Index][]string{}
+	for _, r := range h.t.All() {
+		if h.isOutdated(r) && h.robots[r.Robot].hasJustStarted() && r.Component != LevelComponent {
+			out[r.Robot] = append(out[r.Robot], r.Component)
+		}
+	}
+	return out
 }
 
 // LastHeard returns whether a robot's latest report announced a shutdown, and when it arrived. The

@@ -50,6 +50,7 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 	for _, r := range append(configs, agents...) { // last, because callers expect the robot's own software in the first report
 		byRobot[r.Robot] = append(byRobot[r.Robot], r)
 	}
+	awaited := sn.Health.Awaited()
 	out.Nodes = make([]model.NodeView, 0, len(v.Roster.Members))
 	for i := range v.Roster.Members {
 		m := &v.Roster.Members[i]
@@ -62,6 +63,7 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 		}
 		w.Targets = sn.targets(v, &w)
 		w.NoComponents = len(w.Reports) == 0 && empty.Has(int(m.Index))
+		w.AwaitedReports = awaited[m.Index]
 		w.Goodbye = w.StateValue() == gossip.Left || w.StateValue() == gossip.Dead && w.Leaving || sn.LeftUnheard(m.Index)
 		if !w.Revoked && !w.Self && w.Presence() != model.PresenceShutDown {
 			w.LostRelays = sn.lostRelays(m.Index)

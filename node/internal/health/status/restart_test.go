@@ -2,12 +2,15 @@ package status
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 )
 
@@ -49,4 +52,26 @@ func TestEachFormerComponentOfARobotIsOneWarning(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{"r01 still runs the program of the removed or reconfigured component arm", "r01 still runs the program of the removed or reconfigured component lidar"}, texts)
+}
+
+func TestReportsAreAwaitedForAMinuteAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(order.Running, order.Wave)
+		report := func(boot uint64, components ...string) []string {
+			for _, c := range components {
+				f.sequence++
+				f.Health.Merge(&member.Health{Robot: 1, Boot: boot, Sequence: f.sequence, Component: c}, nil)
+			}
+			w, err := f.NodeByID("r01")
+			require.NoError(t, err)
+			return w.AwaitedReports
+		}
+		require.Empty(t, report(1, reports.LevelComponent))
+		require.Empty(t, report(2, "app", "maps", "system"))
+		time.Sleep(time.Hour)
+		require.Equal(t, []string{"app", "maps"}, report(3, "system"))
+		require.Equal(t, []string{"maps"}, report(3, "app"))
+		time.Sleep(time.Minute)
+		require.Empty(t, report(3, "app"), "the robot no longer has maps")
+	})
 }
