@@ -181,6 +181,11 @@ func (w *NodeView) Runs(component string, release manifest.Digest) bool {
 	})
 }
 
+// AwaitsReport reports whether the member may have a component on which it has not reported yet.
+func (w *NodeView) AwaitsReport(component string) bool {
+	return len(w.Reports) == 0 && !w.NoComponents || slices.Contains(w.AwaitedReports, component)
+}
+
 // HasModifiedFiles reports whether the member has reported modified or damaged files of a component.
 func (w *NodeView) HasModifiedFiles(component string) bool {
 	r := w.ReportOf(component)

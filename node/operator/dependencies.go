@@ -103,7 +103,7 @@ func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes, settings ma
 				continue
 			}
 			at := slices.IndexFunc(w.Reports, func(r node.ReportView) bool { return r.Component == n.Component })
-			unknown := len(w.Reports) == 0 || slices.Contains(w.AwaitedReports, n.Component)
+			unknown := w.NoComponents || w.AwaitsReport(n.Component)
 			var list *[]string
 			switch {
 			case unknown && on: // assume that the robot follows the swarm

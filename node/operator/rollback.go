@@ -191,7 +191,7 @@ func AwaitRollback(ctx context.Context, cl *api.Client, component string, was ma
 	began := time.Now()
 	on := func(n *node.NodeView) bool { return !n.Revoked && n.Runs(component, was.Digest) }
 	pending := func(n *node.NodeView) bool {
-		if lacksReports(n) {
+		if lacksReport(n, component) {
 			return time.Since(began) < firstReportsTimeout
 		}
 		return (on(n) || inRollbackTrial(n, component, was.Digest)) && !cannotLeave(n, component, was.Digest)
@@ -212,15 +212,15 @@ func AwaitRollback(ctx context.Context, cl *api.Client, component string, was ma
 	return left, nil
 }
 
-// lacksReports reports whether n is a robot from which the node has no report.
-func lacksReports(n *node.NodeView) bool {
-	return n.RoleValue() == member.Robot && !n.Revoked && len(n.Reports) == 0 && !n.NoComponents
+// lacksReport reports whether n is a robot whose release of a component is unknown.
+func lacksReport(n *node.NodeView, component string) bool {
+	return n.RoleValue() == member.Robot && !n.Revoked && n.AwaitsReport(component)
 }
 
 // mayRunUnnoticed reports whether a robot may run release d although no report shows it. An offline robot
 // may have switched if it was about to, or if the node has not seen it since the node started.
 func mayRunUnnoticed(n *node.NodeView, component string, d manifest.Digest) bool {
-	return lacksReports(n) || !n.Revoked && !n.Online() && slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
+	return lacksReport(n, component) || !n.Revoked && !n.Online() && slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
 		switching := rep.PhaseValue() == member.Armed && !rep.Leaving || rep.PhaseValue() == member.Trial
 		return rep.Component == component && (switching && rep.Release.Ref().Digest == d || n.State == "unheard")
 	})

@@ -231,7 +231,7 @@ func (b *benchRun) checkOthersUnaffected(all []node.NodeView, history []node.Rol
 		if i >= 0 && moves[n.Reports[i].Running.Ref().Digest] {
 			return problem.New(api.Refused, next, "the test's rollback would also affect %s, which is not a bench robot but runs %s", id, n.Reports[i].Running)
 		}
-		if len(n.Reports) == 0 && unsure != "" {
+		if n.AwaitsReport(b.component) && unsure != "" {
 			return problem.New(api.Refused, "bring the robot online, or "+next, "the test's rollback could also affect %s, which is not a bench robot, has not reported, and may run %s", id, unsure)
 		}
 	}

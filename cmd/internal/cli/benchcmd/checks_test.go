@@ -21,6 +21,7 @@ func TestBenchRefusesARollbackThatAffectsOtherRobots(t *testing.T) {
 	for what, c := range map[string]struct {
 		runs    *node.ReleaseName // nil if the robot has not reported
 		role    string
+		awaited bool // the robot has restarted, and has reported only on another component
 		history []node.RolloutView
 		refused string
 	}{
@@ -31,10 +32,14 @@ func TestBenchRefusesARollbackThatAffectsOtherRobots(t *testing.T) {
 		"has it from a rollout for some": {runs: tried, history: was(tried, "done", "done"), refused: "runs 1.5"},
 		"has one that was replaced":      {runs: between, history: was(between, "superseded", "canary"), refused: "runs 1.4.9"},
 		"is off, and may have that":      {history: was(between, "expired", "wave"), refused: "may run 1.4.9"},
+		"has just restarted":             {awaited: true, history: was(between, "expired", "wave"), refused: "may run 1.4.9"},
 	} {
 		n := node.NodeView{ID: "r01", Role: "robot", Labels: map[string]string{"role": c.role}}
 		if c.runs != nil {
 			n.Reports = []node.ReportView{{Component: "app", Running: c.runs}}
+		}
+		if c.awaited {
+			n.Reports, n.AwaitedReports = []node.ReportView{{Component: "maps"}}, []string{"app"}
 		}
 		b := &benchRun{component: "app", release: &manifest.Release{Component: "app", Version: "1.5"}}
 		err := b.checkOthersUnaffected([]node.NodeView{n}, c.history, tried.Ref(), []manifest.Ref{between.Ref(), tried.Ref()})

@@ -141,6 +141,27 @@ func TestRollbackDoesNotWaitForAStoppedRobot(t *testing.T) {
 	require.Equal(t, 2, looks)
 }
 
+// After a restart, a robot reports its components one by one.
+func TestRollbackWaitsForTheReportOfItsComponent(t *testing.T) {
+	bad := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
+	looks := 0
+	cl := api.Dial(cmdtest.Agent(t, func(w http.ResponseWriter, q *http.Request) {
+		var out any = node.Status{Joined: true}
+		if q.URL.Path == "/v1/nodes" {
+			robot := node.NodeView{ID: "r01", Role: "robot", State: "alive", Reports: []node.ReportView{{Component: "maps"}}, AwaitedReports: []string{"app"}}
+			if looks++; looks > 2 {
+				robot.Reports, robot.AwaitedReports = append(robot.Reports, node.ReportView{Component: "app", Running: &bad, Program: "stopped"}), nil
+			}
+			out = node.Nodes{Nodes: []node.NodeView{robot}}
+		}
+		require.NoError(t, json.NewEncoder(w).Encode(out))
+	}))
+	defer cl.Close()
+	left, err := operator.AwaitRollback(t.Context(), cl, "app", bad.Ref())
+	require.NoError(t, err)
+	require.Equal(t, []string{"r01"}, left)
+}
+
 // With several open rollouts, the suggested commands work only with the ID.
 func TestHintForAHeldRolloutHasItsID(t *testing.T) {
 	var out bytes.Buffer

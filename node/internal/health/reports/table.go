@@ -119,21 +119,21 @@ func (h *Table) AllWithFailures() []member.Report {
 // Newest returns the current report of a robot and component, and the time at which the robot's last
 // new report arrived.
 func (h *Table) Newest(i member.Index, component string) (member.Report, time.Time, bool) {
-	return h.newest(i, component, 0)
+	return h.newest(i, component, false)
 }
 
 // NewestOrAwaited is like Newest, but returns a report of an earlier boot while the report that
 // replaces it may still arrive. It is for decisions that are unsafe if a report is missing.
 func (h *Table) NewestOrAwaited(i member.Index, component string) (member.Report, time.Time, bool) {
-	return h.newest(i, component, restartGrace)
+	return h.newest(i, component, true)
 }
 
-func (h *Table) newest(i member.Index, component string, grace time.Duration) (member.Report, time.Time, bool) {
+func (h *Table) newest(i member.Index, component string, orAwaited bool) (member.Report, time.Time, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s := h.robots[i]
 	r, ok := h.t.Newest(i, component)
-	if !ok || h.isOutdated(r) && time.Since(s.bootedAt) >= grace {
+	if !ok || h.isOutdated(r) && !(orAwaited && s.hasJustStarted()) {
 		return member.Report{}, s.at, false
 	}
 	return r, s.at, true
