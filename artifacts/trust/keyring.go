@@ -53,6 +53,14 @@ func (k *Keyring) Delegated() (all []*envelope.Keys) {
 	return all
 }
 
+// SameRoles reports whether each role has the same keys and the same threshold in both keyrings.
+func (k *Keyring) SameRoles(other *Keyring) bool {
+	keys := func(a, b *[]envelope.Key) bool { return sameKeys(*a, *b) }
+	threshold := func(a, b *envelope.Keys) bool { return a.Threshold == b.Threshold }
+	return slices.EqualFunc(k.keyLists(), other.keyLists(), keys) &&
+		slices.EqualFunc(append(k.Delegated(), &k.Owner), append(other.Delegated(), &other.Owner), threshold)
+}
+
 // Replace replaces the old key with the new key in every role. The new key gets the holder's name
 // of the old key.
 func (k *Keyring) Replace(old, key envelope.Key) {

@@ -37,6 +37,9 @@ type KeyChange struct {
 type KeyChangeEffects struct {
 	Revoked     []string // names of revoked operator nodes
 	Rebootstrap bool     // the swarm starts a new generation
+	// Pending means that the change is a merge which the operator's node publishes once there is a quorum.
+	// Only Apply sets it.
+	Pending bool
 }
 
 // Check returns the effects of the change, or the reason why it cannot be made now. Call it before
@@ -115,7 +118,7 @@ func (c *KeyChange) Apply(ctx context.Context, draft *trust.Bundle, keys []ed255
 	if effects.Rebootstrap = effects.Rebootstrap || current < 0; effects.Rebootstrap {
 		err = v.Rebootstrap(ctx, node.Successors{Trust: set, Members: c.updateMembers, Reason: "keys have changed", Keys: keys, Stolen: c.Stolen, Node: c.OwnNode}, needsQuorum)
 	} else {
-		err = c.publish(ctx, b, keys[current])
+		effects.Pending, err = c.publish(ctx, b, keys[current], now)
 	}
 	if err == nil {
 		v.Trust = set
@@ -123,17 +126,33 @@ func (c *KeyChange) Apply(ctx context.Context, draft *trust.Bundle, keys []ed255
 	return effects, err
 }
 
-// publish submits a change that needs no re-bootstrap to the voters.
-func (c *KeyChange) publish(ctx context.Context, b *trust.Bundle, key ed25519.PrivateKey) error {
+// publish submits a change that needs no re-bootstrap to the voters. Only a merge may remain pending. The node
+// discards pending metadata if another operator publishes first, and only a merge can then be drafted again
+// from what the members keep.
+func (c *KeyChange) publish(ctx context.Context, b *trust.Bundle, key ed25519.PrivateKey, now time.Time) (pending bool, err error) {
 	v := c.Operator
 	next := *v.Roster
 	next.Members, next.Epoch, next.Previous = slices.Clone(next.Members), next.Epoch+1, v.RosterRef.Digest
 	c.updateMembers(next.Members)
 	if c.merges() && v.Status.Self.Operator && reflect.DeepEqual(next.Members, v.Roster.Members) {
-		_, err := v.Publish(ctx, b) // the node continues when there is a quorum
-		return err
+		merge, _, err := (&Operator{Client: v.Client}).DraftMerge(ctx, now)
+		if err != nil {
+			return false, err
+		}
+		if merge != nil && c.isPartOf(merge) {
+			done, err := v.Publish(ctx, b)
+			return err == nil && !done.Published, err
+		}
 	}
-	return v.publishRoster(ctx, key, b, &next, cmp.Or(c.OwnNode, v.ownNode()))
+	return false, v.publishRoster(ctx, key, b, &next, cmp.Or(c.OwnNode, v.ownNode()))
+}
+
+// isPartOf reports whether the change has the keys of merge, and withdraws no further release.
+func (c *KeyChange) isPartOf(merge *trust.Change) bool {
+	further := func(l trust.Listed) bool {
+		return !slices.ContainsFunc(merge.Withdraw, func(m trust.Listed) bool { return m.Ref.Digest == l.Ref.Digest })
+	}
+	return c.Keyring.SameRoles(&merge.Keyring) && !slices.ContainsFunc(c.Withdraw, further)
 }
 
 func (c *KeyChange) effects() *KeyChangeEffects {

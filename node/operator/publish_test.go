@@ -206,7 +206,8 @@ func TestAnAdmissionOutlastsTheRostersOfCommands(t *testing.T) {
 	changeKeys := func(v *Operator) error {
 		c := &KeyChange{Operator: v}
 		c.Keyring = c.currentKeyring()
-		return c.publish(t.Context(), nil, operator)
+		_, err := c.publish(t.Context(), nil, operator, time.Now())
+		return err
 	}
 	enroll := func(v *Operator) error {
 		_, err := v.Enroll(t.Context(), operator, envelope.Key{3}, false)

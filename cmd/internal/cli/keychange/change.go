@@ -225,6 +225,9 @@ func (a *Change) apply(ctx context.Context, d *cosign.Draft, r *cosign.Review) e
 	if done.Rebootstrap {
 		out.Text = "the change is being sent to all online members. Offline members receive it when they reconnect"
 	}
+	if done.Pending {
+		out.Text = "the merge is stored on this laptop, and its node publishes it when a quorum of voters is reachable"
+	}
 	return a.finish(ctx, out)
 }
 
