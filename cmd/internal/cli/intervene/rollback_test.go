@@ -162,6 +162,12 @@ func TestRollbackWaitsForTheReportOfItsComponent(t *testing.T) {
 	require.Equal(t, []string{"r01"}, left)
 }
 
+func TestHintDoesNotRepeatAMisspelledComponent(t *testing.T) {
+	s := &node.Status{Components: []node.SwarmComponent{{Name: "maps"}}}
+	require.Equal(t, "check the name; the swarm's components are: maps, app", componentHint(s, "ap", "app"))
+	require.Equal(t, "starling rollback --to maps/VERSION", componentHint(s, "maps", "app"))
+}
+
 // With several open rollouts, the suggested commands work only with the ID.
 func TestHintForAHeldRolloutHasItsID(t *testing.T) {
 	var out bytes.Buffer

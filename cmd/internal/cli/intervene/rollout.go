@@ -87,6 +87,15 @@ func SkipRevoked(ctx context.Context, c *cli.Env, id member.ID) {
 	}
 }
 
+// componentHint returns the next step if the user has named another component than that of the rollout.
+func componentHint(s *node.Status, named, ofRollout string) string {
+	all := lists.AppendNew(lists.Map(s.Components, func(c node.SwarmComponent) string { return c.Name }), ofRollout)
+	if slices.Contains(all, named) {
+		return "starling rollback --to " + named + "/VERSION"
+	}
+	return "check the name; the swarm's components are: " + strings.Join(all, ", ")
+}
+
 // Rollback rolls a release back everywhere. Unless detach is set, it waits for the robots.
 func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detach bool) error {
 	v, err := cli.CatchUp(ctx, c)
@@ -99,7 +108,7 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 			return err
 		}
 		if r.Component != q.Component {
-			return problem.New(api.Usage, "starling rollback --to "+q.Component+"/VERSION",
+			return problem.New(api.Usage, componentHint(v.Status, q.Component, r.Component),
 				"--component %s: rollout %d belongs to component %s; nothing was rolled back", q.Component, r.ID, r.Component)
 		}
 		q.Component = ""
