@@ -30,6 +30,7 @@ var causation = []struct {
 	{causes: []string{"no_network", "revoked", "turned_away"}, effects: []string{"no_quorum"}, anyRobot: true},
 	{causes: []string{"relay_offline"}, effects: slices.Concat([]string{"silent"}, waitCodes)},
 	{causes: cutOff, effects: slices.Concat([]string{"silent", "quorum_at_risk"}, waitCodes), anyRobot: true},
+	{causes: []string{"node_crashed"}, effects: []string{"robot_node_crashed"}},
 	{causes: []string{"secrets_unsealed"}, effects: slices.Concat(programCodes, updateCodes, waitCodes)},
 	{causes: []string{offlineCode, "silent", "disk_refuses", "robot_full", "no_inodes", "window_unusable", "robot_frozen"}, effects: waitCodes},
 	{causes: updateCodes, effects: slices.Concat([]string{"program_down", "rollout_held"}, waitCodes)},

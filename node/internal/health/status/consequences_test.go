@@ -39,6 +39,7 @@ func TestOneFailingRobotIsOneProblem(t *testing.T) {
 	for _, c := range []struct{ root, effect model.Warning }{
 		{about("keeps_ending", "app"), about("failed_active", fleetconfig.Component)},
 		{about("robot_rolled_back", "app"), about("rollout_held", "app")},
+		{warningAbout("node_crashed", "r2"), warningAbout("robot_node_crashed", "r2")},
 	} {
 		s := &model.Status{Joined: true, Order: &model.OrderView{}, Warnings: []model.Warning{c.effect, c.root}}
 		require.Equal(t, []model.HealthProblem{{Warning: c.root, Consequences: []model.Warning{c.effect}}}, Assess(s, nil).Problems)
