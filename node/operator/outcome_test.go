@@ -36,7 +36,7 @@ func TestPendingRobotsAreFoundInTheirReports(t *testing.T) {
 		return []node.ReportView{{Component: "app", Running: running, Release: running, Phase: phase}}
 	}
 	all := node.Nodes{Nodes: []node.NodeView{
-		{ID: "updated", Role: "robot", Reports: reports(shipped, "committed")},
+		{ID: "updated", Role: "robot", State: "alive", Reports: reports(shipped, "committed")},
 		{ID: "ahead", Role: "robot", Reports: reports(later, "committed")},
 		{ID: "behind", Role: "robot", Reports: reports(old, "committed")},
 		{ID: "on-trial", Role: "robot", Reports: reports(shipped, "trial")},
@@ -58,4 +58,12 @@ func TestPendingRobotsAreFoundInTheirReports(t *testing.T) {
 	missing, err := missingByReports(t.Context(), cl, &node.RolloutView{ID: 4, Component: "app", Release: *shipped, Status: "done"})
 	require.NoError(t, err)
 	require.Equal(t, []string{"behind", "on-trial", "reverting", "silent"}, missing)
+
+	// These robots have joined while the command was waiting for "updated".
+	agent.status.Self.Operator = true
+	r, err := settle(t.Context(), cl, &node.RolloutView{ID: 4, Component: "app", Release: *shipped, Status: "done", Missing: []string{"updated"}}, nil)
+	require.NoError(t, err)
+	require.Equal(t, api.Missing, Outcome(r))
+	require.Equal(t, missing, r.Missing)
+	require.Contains(t, r.Text, "completed with 4 robots pending (behind, ")
 }

@@ -10,11 +10,13 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/internal/wording"
 )
 
 // Watch follows a rollout until the rollout ends or reaches one of the given stop statuses. It then
@@ -169,6 +171,7 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 	}
 	arrived := map[string]bool{}
 	shown, followed := true, false // the latest status shows r; a later rollout gives the robots another target
+	hasReports := false
 	err := awaitRobots(ctx, cl, func(n *node.NodeView) bool {
 		id := string(n.ID)
 		if r.StatusValue() == order.Finished {
@@ -182,6 +185,7 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 		return slices.Contains(r.Missing, id) && !arrived[id] && !(r.StatusValue() == order.Finished && (followed || staysBehind(n, r))) && !cannotLeave(n, r.Component, r.Release.Digest)
 	}, func(s *node.Status) error {
 		shown, followed = s.Rollout != nil && s.Rollout.ID == r.ID, hasSuccessor(s, r)
+		hasReports = getsAllReports(s)
 		if !shown {
 			return nil
 		}
@@ -201,10 +205,21 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 	if !shown { // r is out of date
 		r.Missing = slices.DeleteFunc(r.Missing, func(id string) bool { return arrived[id] })
 		if len(r.Missing) == 0 && r.StatusValue() == order.Finished {
-			r.Text = fmt.Sprintf("Rollout %d (%s): completed", r.ID, r.Subject())
+			if hasReports && err == nil { // a robot may have joined since the status last listed the pending ones
+				r.Missing, err = missingByReports(ctx, cl, r)
+			}
+			r.Text = describeCompleted(r)
 		}
 	}
 	return r, err
+}
+
+func describeCompleted(r *node.RolloutView) string {
+	text := fmt.Sprintf("Rollout %d (%s): completed", r.ID, r.Subject())
+	if len(r.Missing) == 0 {
+		return text
+	}
+	return fmt.Sprintf("%s with %s pending (%s)", text, human.Count(len(r.Missing), "robot"), human.JoinFirst(r.Missing, wording.MaxNamed, ", "))
 }
 
 // hasCommitted reports whether a robot runs the release of r, and has passed its trial.
