@@ -99,6 +99,23 @@ func TestASeedGivesOneScenarioThatSurvivesItsFile(t *testing.T) {
 	}
 }
 
+// The steps of two operators have no order, and robots cannot converge while updates are frozen.
+func TestTheOperatorWhoFreezesUpdatesAlsoClearsTheFreeze(t *testing.T) {
+	colleagues := 0 // who clear another operator's freeze
+	for seed := range uint64(2000) {
+		s, err := all.Scenario(seed + 1)
+		require.NoError(t, err)
+		at := slices.IndexFunc(s.Story, func(step scenario.Step) bool { return step.Halt != nil })
+		if at < 0 || slices.ContainsFunc(s.Story, func(step scenario.Step) bool { return step.Merge != nil }) { // operators who work apart follow a timetable
+			continue
+		}
+		clears := slices.DeleteFunc(slices.Clone(s.Story[at:]), func(step scenario.Step) bool { return step.Clear == nil })
+		require.Equal(t, s.Story[at].By, clears[len(clears)-1].By, "seed %d", seed+1)
+		colleagues += len(clears) - 1
+	}
+	require.Positive(t, colleagues)
+}
+
 func TestSteeringLeadsToTheGoalThatIsNotReached(t *testing.T) {
 	c := all.NewCoverage()
 	reached := map[string][]string{}

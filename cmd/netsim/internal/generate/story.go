@@ -100,8 +100,12 @@ func (d *draft) story() {
 		d.ship(start, s)
 		d.rng.Shuffle(len(after[i]), func(a, b int) { after[i][a], after[i][b] = after[i][b], after[i][a] })
 		for _, o := range after[i] {
+			var by []string
 			for step := range strings.Lines(d.expand(o.template)) {
-				d.step(strings.TrimSpace(step))
+				by = append(by, d.step(strings.TrimSpace(step)))
+			}
+			if o.feature == "halt" && by[0] != by[1] { // operators act concurrently, so the colleague may have cleared too early
+				d.line("  - {after: leader + 40s, clear: checked" + by[0] + ", timeout: $timeout}")
 			}
 		}
 		start = "after: done " + s.release
@@ -131,4 +135,9 @@ func (d *draft) ship(start string, s ship) {
 	d.step(start + ", ship: {version: $release" + always + s.keys + d.keys(planKeys...) + "}")
 }
 
-func (d *draft) step(template string) { d.line("  - {" + template + "$by, timeout: $timeout}") }
+// step writes a step, and returns the keys that name its operator.
+func (d *draft) step(template string) (by string) {
+	template, by = d.expand(template), d.expand("$by")
+	d.line("  - {" + template + by + ", timeout: $timeout}")
+	return by
+}
