@@ -133,6 +133,7 @@ func (v *Operator) confirmRollback(ctx context.Context, b *rollback, r *node.Rol
 	if err := v.checkNotRefused(ctx, *b); err != nil {
 		return err
 	}
+	v.warnDiscardedRollback(*b)
 	if b.standalone || r.StatusValue() != order.RollingOff {
 		if err := v.checkDependents(ctx, *b); err != nil {
 			return err

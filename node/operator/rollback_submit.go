@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
 // rollbackProposalTimeout is how long a rollback waits for the voters before it proceeds without them.
@@ -150,6 +151,15 @@ func (v *Operator) checkNotRefused(ctx context.Context, b rollback) error {
 		return problem(api.Refused, next, "cannot roll back %s to %s: that release was rolled back while the operators were apart", b.component, b.to.Version)
 	}
 	return nil
+}
+
+// warnDiscardedRollback warns if the target of b was itself rolled back, although that rollback has blocked nothing.
+func (v *Operator) warnDiscardedRollback(b rollback) {
+	if slices.ContainsFunc(v.Status.Discarded, func(d node.DiscardedDecision) bool {
+		return d.Kind == string(verified.OutdatedRollback) && d.Release.Ref().Digest == b.to.Digest
+	}) {
+		v.warn("an operator has also rolled back %s %s, but that rollback was discarded; if %[2]s is faulty too, choose an earlier release with: starling rollback --to %[1]s/VERSION", b.component, b.to.Version)
+	}
 }
 
 // checkTarget returns an error if robots would refuse the target of a rollback.

@@ -36,6 +36,20 @@ func TestRollbackWithoutQuorumChecksItsTarget(t *testing.T) {
 	}
 }
 
+func TestRollbackWarnsIfItsTargetWasRolledBackInVain(t *testing.T) {
+	one, two, three := appName("1.0", 1), appName("1.1", 2), appName("1.2", 3)
+	var warnings []string
+	v := &Operator{Warn: func(text string) { warnings = append(warnings, text) }, Status: &node.Status{
+		Components: []node.SwarmComponent{{Name: "app", Active: three, Previous: two}},
+		Discarded:  []node.DiscardedDecision{{Kind: "outdated_rollback", Release: two}, {Kind: "rollout", Release: one}},
+	}}
+	v.warnDiscardedRollback(rollback{component: "app", from: three.Ref(), to: one.Ref()})
+	require.Empty(t, warnings)
+	v.warnDiscardedRollback(rollback{component: "app", from: three.Ref(), to: two.Ref()})
+	require.Len(t, warnings, 1)
+	require.Contains(t, warnings[0], "has also rolled back app 1.1")
+}
+
 // Below feature level 7, a later rollout makes the intent in a direct rollback stale. The command then signs
 // a new intent, which must name the latest rollout.
 func TestRollbackRecordsAStaleDirectRollback(t *testing.T) {
