@@ -216,6 +216,9 @@ func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, pay
 			d.m.changed(i, Alive)
 		}
 	}
+	if d.m.cfg.Profile == Mesh && d.m.latency.recordProbe(rtt) {
+		notify(d.m.moved)
+	}
 	if len(payload) > 0 {
 		d.received(payload, kindPointer)
 	}

@@ -65,7 +65,7 @@ type Membership struct {
 	count         counters
 	roundTrips    roundTrips
 	dialErrors    dialErrors
-	latency       latencyMonitor // used only with the profile LAN
+	latency       latencyMonitor // used only with the profiles LAN and Mesh
 	newcomers     newcomers
 	meta          atomic.Pointer[Meta]
 	list          atomic.Pointer[memberlist.Memberlist] // nil until Run creates it

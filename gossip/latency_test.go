@@ -24,9 +24,24 @@ func TestLatencyChangesOnlyAfterSeveralDials(t *testing.T) {
 	require.False(t, l.isHigh())
 }
 
+func TestBurstsOnARadioDoNotChangeTheLatency(t *testing.T) {
+	var l latencyMonitor
+	for range 100 {
+		for range probesPerSample - 1 {
+			require.False(t, l.recordProbe(1500*time.Millisecond))
+		}
+		require.False(t, l.recordProbe(50*time.Millisecond))
+	}
+}
+
 func TestMembersStayAliveWithLongRoundTrips(t *testing.T) {
+	t.Run("lan", func(t *testing.T) { testLongRoundTrips(t, LAN) })
+	t.Run("mesh", func(t *testing.T) { testLongRoundTrips(t, Mesh) })
+}
+
+func testLongRoundTrips(t *testing.T, p Profile) {
 	inBubble(t, func(t *testing.T, s *swarm) {
-		nodes := s.startAll(12)
+		nodes := s.startAll(12, func(c *Config) { c.Profile = p })
 		s.within(settle, "all are alive", func() bool { return allAlive(nodes) })
 		s.net.delay(600 * time.Millisecond)
 		packets := 0

@@ -151,7 +151,7 @@ func (m *Membership) create(t *transport, b *bridge, slow bool) (*memberlist.Mem
 	at := *m.advertise.Load()
 	c := m.cfg.Profile.memberlist()
 	if slow {
-		allowLongRoundTrips(c)
+		allowLongRoundTrips(m.cfg.Profile, c)
 	}
 	c.Name = strconv.Itoa(int(m.self()))
 	c.Label = m.cfg.Swarm
