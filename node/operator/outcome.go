@@ -87,12 +87,40 @@ func (r *RollbackResult) Await(ctx context.Context, cl *api.Client, watch func(i
 			releases = releases[1:] // otherwise only the robots' own reports show which are pending
 		}
 	}
+	add := func(left []string) {
+		pending = append(pending, slices.DeleteFunc(left, func(id string) bool { return slices.Contains(pending, id) })...)
+	}
 	for _, release := range releases {
 		left, err := AwaitRollback(ctx, cl, component, release)
 		if err != nil {
 			return nil, err
 		}
-		pending = append(pending, slices.DeleteFunc(left, func(id string) bool { return slices.Contains(pending, id) })...)
+		add(left)
 	}
+	unaware, err := r.unawareRobots(ctx, cl, component)
+	if err != nil {
+		return nil, err
+	}
+	add(unaware)
 	return pending, nil
+}
+
+// unawareRobots returns the offline robots that have missed a rollback without a quorum. They may be in
+// contact with the voters, who continue the rollout, so their last reports prove nothing.
+func (r *RollbackResult) unawareRobots(ctx context.Context, cl *api.Client, component string) ([]string, error) {
+	if r.Delivery == nil {
+		return nil, nil
+	}
+	all, err := cl.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var unaware []string
+	for _, n := range all.Nodes {
+		hasComponent := n.ReportOf(component) != nil || n.AwaitsReport(component)
+		if n.RoleValue() == member.Robot && !n.Revoked && hasComponent && !n.Self && !n.Online() && !slices.Contains(r.Delivery.Received, string(n.ID)) {
+			unaware = append(unaware, string(n.ID))
+		}
+	}
+	return unaware, nil
 }

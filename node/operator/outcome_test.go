@@ -67,3 +67,37 @@ func TestPendingRobotsAreFoundInTheirReports(t *testing.T) {
 	require.Equal(t, missing, r.Missing)
 	require.Contains(t, r.Text, "completed with 4 robots pending (behind, ")
 }
+
+func TestRollbackWithoutQuorumIsPendingOnRobotsThatMissedIt(t *testing.T) {
+	old, faulty := appName("1.0", 1), appName("1.1", 2)
+	runsOld := func(component string) []node.ReportView {
+		return []node.ReportView{{Component: component, Running: old, Release: old, Phase: "committed"}}
+	}
+	all := node.Nodes{Nodes: []node.NodeView{
+		{ID: "online", Role: "robot", State: "alive", Reports: runsOld("app")},
+		{ID: "returned", Role: "robot", State: "alive", Reports: runsOld("app")},
+		{ID: "off-since", Role: "robot", State: "dead", Reports: runsOld("app")},
+		{ID: "apart", Role: "robot", State: "dead", Reports: runsOld("app")},
+		{ID: "other-component", Role: "robot", State: "dead", Reports: runsOld("maps")},
+		{ID: "revoked", Role: "robot", State: "dead", Revoked: true, Reports: runsOld("app")},
+		{ID: "laptop", Role: "operator", State: "dead"},
+	}}
+	cl := api.Dial(agentServing(t, func(w http.ResponseWriter, q *http.Request) {
+		var response any = node.Status{}
+		if q.URL.Path == "/v1/nodes" {
+			response = all
+		}
+		require.NoError(t, json.NewEncoder(w).Encode(response))
+	}))
+	defer cl.Close()
+
+	back := RollbackResult{Component: "app", From: faulty.Ref(), To: old.Ref()}
+	pending, err := back.Await(t.Context(), cl, nil)
+	require.NoError(t, err)
+	require.Empty(t, pending, "the voters permit no further switch")
+
+	back.Delivery = &node.RollbackDelivery{Received: []string{"online", "off-since"}}
+	pending, err = back.Await(t.Context(), cl, nil)
+	require.NoError(t, err)
+	require.Equal(t, []string{"apart"}, pending)
+}
