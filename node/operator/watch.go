@@ -294,7 +294,7 @@ func followsSwarm(n *node.NodeView) bool {
 func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 	i := slices.IndexFunc(n.Reports, func(rep node.ReportView) bool { return rep.Component == r.Component })
 	if i < 0 {
-		return len(n.Reports) > 0
+		return !n.AwaitsReport(r.Component)
 	}
 	rep := &n.Reports[i]
 	stopped := func(rep node.ReportView) bool { return rep.Program == member.ProgramStopped }

@@ -179,6 +179,9 @@ func TestRobotsThatWillNotCatchUpAreDetected(t *testing.T) {
 			require.Equal(t, tt.want, staysBehind(&node.NodeView{Reports: tt.reports}, tt.r))
 		})
 	}
+	require.True(t, staysBehind(&node.NodeView{NoComponents: true}, all))
+	restarted := &node.NodeView{Reports: says("maps", "committed", "good"), AwaitedReports: []string{"app"}}
+	require.False(t, staysBehind(restarted, all), "its report of app may still arrive")
 }
 
 func TestIdleWatchRepeatsTheStatusEverySecond(t *testing.T) {
