@@ -122,7 +122,7 @@ func chooseVoters(v *verified.View, members map[member.Index]gossip.Member, vote
 		if members[v.Self].Relayed {
 			self = "and this node cannot vote because it is relayed"
 		}
-		return nil, fmt.Errorf("%w: %d voters were requested, but only %d can be found, %s; %s", nodeerr.ErrRequest, voters, len(seats), self, describeMissingVoters(v, members).Text)
+		return nil, fmt.Errorf("%w: cannot start with %d voters: only %d can be found, %s; %s", nodeerr.ErrRequest, voters, len(seats), self, describeMissingVoters(v, members).Text)
 	}
 	slices.SortStableFunc(seats, func(a, b order.Voter) int { return int(a.Member) - int(b.Member) })
 	return seats, nil
