@@ -62,6 +62,8 @@ type Result struct {
 	Text    string   `json:"text"`
 	// Remaining lists what the user must still do, one sentence each.
 	Remaining []string `json:"remaining,omitempty"`
+	// Pending reports that the voters lack the change. The laptop's node publishes it once there is a quorum.
+	Pending bool `json:"pending,omitempty"`
 }
 
 // StolenFlag defines --stolen.
@@ -221,7 +223,7 @@ func (a *Change) apply(ctx context.Context, d *cosign.Draft, r *cosign.Review) e
 	if a.submitted = done != nil; err != nil {
 		return a.ExplainConflict(ctx, err)
 	}
-	out := &Result{Changes: r.Lines, Revoked: done.Revoked, Text: "the swarm has accepted the change", Remaining: a.remaining(ctx, before)}
+	out := &Result{Changes: r.Lines, Revoked: done.Revoked, Text: "the swarm has accepted the change", Remaining: a.remaining(ctx, before), Pending: done.Pending}
 	if done.Rebootstrap {
 		out.Text = "the change is being sent to all online members. Offline members receive it when they reconnect"
 	}

@@ -32,7 +32,7 @@ func Publish(ctx context.Context, c *cli.Env, file string, stolen bool) error {
 		return err
 	}
 	if b, err := trust.DecodeBundle(d.Trust); err == nil && bytes.Equal(b.Targets, a.Operator.Trust.Bundle().Targets) {
-		return a.finish(ctx, &Result{Changes: []string{}, Text: "the draft was already published"})
+		return a.finishKnownDraft(ctx)
 	}
 	r, err := d.Review(a.Operator.Trust)
 	if err != nil {
@@ -61,6 +61,20 @@ func Publish(ctx context.Context, c *cli.Env, file string, stolen bool) error {
 		return err
 	}
 	return c.Result(out, func() { intervene.PrintFreeze(c, out) })
+}
+
+// finishKnownDraft prints the result for a draft that the node already has. If the draft is a merge, the
+// voters may still lack it.
+func (a *Change) finishKnownDraft(ctx context.Context) error {
+	all, err := a.Operator.Client.Releases(ctx)
+	if err != nil {
+		return err
+	}
+	out := &Result{Changes: []string{}, Text: "the draft was already published"}
+	if !all.Trust.Published {
+		out.Text, out.Pending = "this laptop already has the draft, but has not seen the voters accept it yet", true
+	}
+	return a.finish(ctx, out)
 }
 
 // ExplainOutdated turns trust.ErrDraft into an error that names the last publisher of the metadata.

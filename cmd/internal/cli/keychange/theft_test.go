@@ -62,6 +62,7 @@ func serveSwarm(t *testing.T) (socket string) {
 	responses := map[string][]byte{
 		"/v1/status":   fmt.Appendf(nil, `{"joined": true, "swarm": "orchard", "trust_root": %q, "components": %s}`, set.Root(), components),
 		"/v1/rollouts": []byte(`{}`),
+		"/v1/releases": []byte(`{"trust": {"published": false}}`),
 		"/v1/trust":    b.Encode(),
 		"/v1/roster":   envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope("orchard"), roster).Sign(operator).Encode(),
 	}
