@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -88,7 +89,9 @@ func (r *RollbackResult) Await(ctx context.Context, cl *api.Client, watch func(i
 		}
 	}
 	add := func(left []string) {
-		pending = append(pending, slices.DeleteFunc(left, func(id string) bool { return slices.Contains(pending, id) })...)
+		for _, id := range left {
+			pending = lists.AppendNew(pending, id)
+		}
 	}
 	for _, release := range releases {
 		left, err := AwaitRollback(ctx, cl, component, release)
@@ -105,8 +108,8 @@ func (r *RollbackResult) Await(ctx context.Context, cl *api.Client, watch func(i
 	return pending, nil
 }
 
-// unawareRobots returns the offline robots that have missed a rollback without a quorum. They may be in
-// contact with the voters, who continue the rollout, so their last reports prove nothing.
+// unawareRobots returns the robots that have missed a rollback without a quorum, because they are offline or
+// too old for it. They may be in contact with the voters, who continue the rollout, so their last reports prove nothing.
 func (r *RollbackResult) unawareRobots(ctx context.Context, cl *api.Client, component string) ([]string, error) {
 	if r.Delivery == nil {
 		return nil, nil
@@ -118,7 +121,8 @@ func (r *RollbackResult) unawareRobots(ctx context.Context, cl *api.Client, comp
 	var unaware []string
 	for _, n := range all.Nodes {
 		hasComponent := n.ReportOf(component) != nil || n.AwaitsReport(component)
-		if n.RoleValue() == member.Robot && !n.Revoked && hasComponent && !n.Self && !n.Online() && !slices.Contains(r.Delivery.Received, string(n.ID)) {
+		missed := slices.Contains(r.Delivery.TooOld, string(n.ID)) || !n.Online() && !slices.Contains(r.Delivery.Received, string(n.ID))
+		if n.RoleValue() == member.Robot && !n.Revoked && hasComponent && !n.Self && missed {
 			unaware = append(unaware, string(n.ID))
 		}
 	}

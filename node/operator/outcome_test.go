@@ -78,6 +78,7 @@ func TestRollbackWithoutQuorumIsPendingOnRobotsThatMissedIt(t *testing.T) {
 		{ID: "returned", Role: "robot", State: "alive", Reports: runsOld("app")},
 		{ID: "off-since", Role: "robot", State: "dead", Reports: runsOld("app")},
 		{ID: "apart", Role: "robot", State: "dead", Reports: runsOld("app")},
+		{ID: "too-old", Role: "robot", State: "alive", Reports: runsOld("app")},
 		{ID: "other-component", Role: "robot", State: "dead", Reports: runsOld("maps")},
 		{ID: "revoked", Role: "robot", State: "dead", Revoked: true, Reports: runsOld("app")},
 		{ID: "laptop", Role: "operator", State: "dead"},
@@ -96,8 +97,8 @@ func TestRollbackWithoutQuorumIsPendingOnRobotsThatMissedIt(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, pending, "the voters permit no further switch")
 
-	back.Delivery = &node.RollbackDelivery{Received: []string{"online", "off-since"}}
+	back.Delivery = &node.RollbackDelivery{Received: []string{"online", "off-since"}, TooOld: []string{"too-old"}}
 	pending, err = back.Await(t.Context(), cl, nil)
 	require.NoError(t, err)
-	require.Equal(t, []string{"apart"}, pending)
+	require.Equal(t, []string{"apart", "too-old"}, pending)
 }
