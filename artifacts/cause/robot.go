@@ -23,6 +23,9 @@ const (
 	TrialResumed Code = "trial_resumed"
 	// ManualRollback is a rollback of one robot that a person has requested.
 	ManualRollback Code = "manual_rollback"
+	// LeftEarlier means that the robot does not install its target, whose version is Detail. It has rolled that
+	// release back before its last update, after a failure or on request.
+	LeftEarlier Code = "left_earlier"
 	// NoPreviousRelease is a requested rollback that had no target.
 	NoPreviousRelease Code = "no_previous_release"
 
@@ -106,6 +109,7 @@ var robotSentences = map[Code]string{
 	StoppedRemotely:           "stopped remotely ",
 	TrialResumed:              "the trial resumed after a shutdown",
 	ManualRollback:            "manual rollback: ",
+	LeftEarlier:               "has earlier rolled back ",
 	NoPreviousRelease:         "no previous release to roll back to: ",
 	DownloadPaused:            "download paused: ",
 	AwaitsComponent:           "waits for ",

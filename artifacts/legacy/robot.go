@@ -48,6 +48,7 @@ var reportTexts = []reportText{
 	{cause.StoppedRemotely, "stopped remotely", " ", ""},
 	{cause.TrialResumed, ReportTrialResumed, "", ""},
 	{cause.ManualRollback, "manual rollback: ", "", ""},
+	{cause.LeftEarlier, "has earlier rolled back ", "", ""},
 	{cause.NoPreviousRelease, "nothing to go back to: ", "", ""},
 	{cause.PiecesUnavailable, "waits with fetching: nobody who is there has ", "", ""},
 	{cause.DownloadPaused, "waits with fetching: ", "", ""},

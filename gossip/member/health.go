@@ -269,7 +269,7 @@ var causeCodes = [...]cause.Code{
 	cause.ClockUnsynchronized, cause.ClockWrong,
 	cause.NoDiskSpace, cause.NoInodes, cause.DiskUnwritable, cause.FilesModified, cause.FilesAdded, cause.FormerComponents,
 	cause.AwaitsSettings, cause.AwaitsProgram, cause.AwaitsSecrets, cause.Inconclusive, cause.MissingPackages, cause.ManualRollback,
-	cause.DataNotRestored,
+	cause.DataNotRestored, cause.LeftEarlier,
 }
 
 func isExtra(m Metric) bool { return m.Name == extraMetric }

@@ -69,7 +69,7 @@ func (u *Updater) maybeBegin() {
 		}
 		return
 	}
-	if u.failedBefore(w.Release.Digest, u.assignedBy(w)) && !u.retries(w) || u.doubted.delays(u.now, w.Release.Digest) {
+	if u.bans(w) && !u.retries(w) || u.doubted.delays(u.now, w.Release.Digest) {
 		return
 	}
 	if w.Release.Digest != u.rec.Target.Digest || w.Rollout != u.rec.Rollout || u.rec.RolledBackByHand() {
@@ -78,16 +78,16 @@ func (u *Updater) maybeBegin() {
 	u.begin(w)
 }
 
-// assignedBy returns the latest rollout that is a reason to try w. A rollback is one if the robot has committed
-// the release that it leaves in a later rollout than the failure.
-func (u *Updater) assignedBy(w *Wanted) uint64 {
+// bans reports whether an earlier failure of w's release forbids another trial. A later rollout of that release
+// is a reason to try it again. So is a rollback, if the robot has committed the release that it leaves after the failure.
+func (u *Updater) bans(w *Wanted) bool {
 	switch {
-	case !w.Unrelated:
-		return w.Rollout
 	case w.Kind == Revert && u.rec.Phase == member.Committed && u.rec.Into == u.rec.Committed:
-		return u.rec.Rollout
+		return false
+	case w.Unrelated:
+		return u.failedBefore(w.Release.Digest, 0)
 	}
-	return 0
+	return u.failedBefore(w.Release.Digest, w.Rollout)
 }
 
 // acknowledge handles a later rollout whose release is already committed on this robot. It records

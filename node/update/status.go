@@ -44,6 +44,9 @@ type Status struct {
 	// Before is the target of a manual rollback from the committed release, or zero if there is
 	// none.
 	Before manifest.Ref
+	// Declined is the wanted release if the robot does not try it because of an earlier failure or manual
+	// rollback, and Result does not show a failure. Otherwise it is zero.
+	Declined manifest.Ref
 }
 
 // String is "trial 1.4.2 (9f86d081884c) result=unknown running=1.4.1 (…)".
@@ -51,6 +54,9 @@ func (s Status) String() string {
 	out := fmt.Sprintf("%s %s result=%s running=%s", s.Phase, s.Release, s.Result, s.Running)
 	if s.Held {
 		out += " held"
+	}
+	if !s.Declined.IsZero() {
+		out += " declined=" + s.Declined.String()
 	}
 	if s.Reason != "" {
 		out += ": " + s.Reason
@@ -99,6 +105,10 @@ func (u *Updater) status() (Status, cause.Cause) {
 	why = u.withWait(&s, why)
 	if stop := u.stopCause(); stop.Code != "" && s.Result != member.Failed {
 		s.Result, why = member.Deferred, stop
+	}
+	updating := preparing(r.Phase) || r.Phase == member.Trial || r.Phase == member.Reverting
+	if w := &u.want; u.wanted && !w.ByHand && !updating && s.Result <= member.Good && w.Release.Digest != s.Running.Digest && u.bans(w) {
+		s.Declined = w.Release
 	}
 	if u.rec.HasCommitted && u.rec.Current == u.rec.Committed && r.Phase != member.Trial {
 		healthy := u.healthyFor

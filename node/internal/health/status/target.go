@@ -79,13 +79,19 @@ func (sn *Snapshot) decide(v *verified.View, w *model.NodeView, component string
 		c.Rule, c.Reason = assign.NoVariant, describeNoVariant(rel, w.Labels)
 	} else if rule, reported := reportedRules[rep.Cause().Code]; reported {
 		c.Rule = rule
-	} else if c.Cause != rollout.InRollout && rolledBack(rep) && rep.Release.Digest == c.Release.Digest {
+	} else if c.Cause != rollout.InRollout && hasLeft(rep, c.Release) {
 		c.Rule = assign.FailedHere
 		if returnedToActive(rep, v.Order.Component(component).Active.Digest) {
 			c.Target, c.Rule = rollout.Target{Cause: rollout.Stay}, assign.ManualRollback
 		}
 	}
 	return c
+}
+
+// hasLeft reports whether a robot has rolled a release back, in its last update or in an earlier one.
+func hasLeft(r *model.ReportView, release manifest.Ref) bool {
+	why := r.Cause()
+	return rolledBack(r) && r.Release.Digest == release.Digest || why.Code == cause.LeftEarlier && why.Detail == release.Version
 }
 
 // leftByHand returns the release that a robot has left in a manual rollback, or zero.

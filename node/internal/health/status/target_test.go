@@ -130,6 +130,12 @@ func TestStatusAndExplainFollowTheTarget(t *testing.T) {
 			model.VerdictProblem, "failed_active", "update failed", model.ExplainFailed, "failed_here"},
 		"manual rollback": {func(f *signedFleet) { failedWith(f, cause.Cause{Code: cause.ManualRollback}) },
 			model.VerdictProblem, "failed_active", "rolled back", model.ExplainRolledBack, "failed_here"},
+		"selection that it has left earlier": {func(f *signedFleet) {
+			f.selects(1, f.next)
+			h := member.Health{Release: f.active.Digest, Running: f.active.Digest, Phase: member.Committed, Result: member.Good}
+			h.SetCause(cause.Cause{Code: cause.LeftEarlier, Detail: f.next.Version})
+			f.report(1, member.ProgramRunning, h)
+		}, model.VerdictCaveat, "", "update pending", model.ExplainRolledBack, "failed_here"},
 		"trial of the active release": {func(f *signedFleet) {
 			f.report(1, member.ProgramRunning, member.Health{Release: f.active.Digest, Running: f.active.Digest, Phase: member.Trial})
 		}, model.VerdictCaveat, "", "updating", model.ExplainTrial, "catch_up"},

@@ -44,8 +44,15 @@ type Standing struct {
 	Pin *member.Pin
 	// Manual is the manual rollback in progress, or nil. Only the robot itself sets it.
 	Manual *Manual
+	// Failed lists the releases that have failed on the robot or were rolled back there by hand, and have not
+	// been retried since. Only the robot itself sets it.
+	Failed []manifest.Digest
 	// Outdated is true if the robot's build does not support the feature level of the order.
 	Outdated bool
+}
+
+func (st Standing) hasFailed(release manifest.Digest) bool {
+	return slices.Contains(st.Failed, release)
 }
 
 // An Attempt describes an update. Each field is zero, or the release of that update.
@@ -85,7 +92,7 @@ func (s *Swarm) Course(st Standing) (c Course) {
 	if s.Order == nil {
 		return Course{Rule: NoOrder, Frozen: s.Halted || s.Alarm != ""}
 	}
-	c.Target = s.Selections.Target(s.Order, st.Robot, st.Name, st.Runs)
+	c.Target = s.target(st)
 	c.Frozen = s.Alarm != "" || s.Halted && c.Cause != rollout.GoingBack
 	turn, open := rollout.Turn(s.Order, st.Robot, st.Name)
 	replaces := open && !s.Halted && turn.Release != st.Runs && s.cannotRollBack(st, c.Target, turn.Release)
@@ -111,6 +118,18 @@ func (s *Swarm) Course(st Standing) (c Course) {
 		c.Rule = CatchUp
 	}
 	return c
+}
+
+// target returns the release that the swarm names for a component. A rollback skips a selected release that has
+// failed on the robot, and returns to the active release if there is one.
+func (s *Swarm) target(st Standing) rollout.Target {
+	t := s.Selections.Target(s.Order, st.Robot, st.Name, st.Runs)
+	if t.Cause == rollout.GoingBack && st.hasFailed(t.Release.Digest) {
+		if active := rollout.TargetFor(s.Order, st.Robot, st.Name, st.Runs); !active.Release.IsZero() {
+			return active
+		}
+	}
+	return t
 }
 
 // refusal returns the rule that forbids a target, and its reason, or "". An order never names a release that

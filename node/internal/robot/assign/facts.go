@@ -52,10 +52,8 @@ type Component struct {
 	// Added is true if a release has added the component. Its first release rolls back to nothing.
 	Added bool
 	// Phase, Release and Before are those of update.Status.
-	Phase           member.Phase
-	Release, Before manifest.Ref
-	// Failed lists the releases that have failed on this robot, and have not been retried since.
-	Failed           []manifest.Digest
+	Phase            member.Phase
+	Release, Before  manifest.Ref
 	RolledBackByHand bool
 	// Last is the latest event of its type that the component has received.
 	Last update.Wanted
@@ -97,10 +95,6 @@ type Settings struct {
 	Restarts bool
 	// Inconclusive is true if the last trial has failed, but a program may have failed by itself.
 	Inconclusive bool
-}
-
-func (c *Component) hasFailed(release manifest.Digest) bool {
-	return slices.Contains(c.Failed, release)
 }
 
 // switching reports whether an update or a rollback is about to replace the program, or is testing it.

@@ -194,6 +194,9 @@ func (r *Runner) Report() (*member.Health, Snapshot) {
 	if s.Cause.Code == "" {
 		s.Cause = r.node.Reporter.MachineProblem()
 	}
+	if !s.Declined.IsZero() && (s.Cause.Code == "" || s.Cause.Code == cause.Other) { // other nodes would expect an update
+		s.Cause = cause.Cause{Code: cause.LeftEarlier, Detail: s.Declined.Version}
+	}
 	h := &member.Health{
 		Format: member.HealthFormat, Component: r.cfg.Name, Release: s.Release.Digest, Running: s.Running.Digest,
 		Phase: s.Phase, Result: s.Result, Healthy: s.Healthy, Progress: s.Progress, Crashes: s.Crashes, Failures: s.Failures,

@@ -130,7 +130,7 @@ func courseOf(v *verified.View, selections rollout.Selections, ps *programs.Set,
 
 func standingOf(v *verified.View, s *component.Snapshot) assign.Standing {
 	st := plans.StandingOf(v, v.Me(), s.Component, s.Released(), plans.AttemptOf(s.Phase, s.Result, s.Cause.Code, s.Release.Digest), s.LeftByHand()...)
-	st.Robot = v.Self
+	st.Robot, st.Failed = v.Self, s.Failed()
 	return st
 }
 
@@ -214,7 +214,7 @@ func (q *query) describe(r *component.Runner) *assign.Component {
 	c := &assign.Component{
 		Standing:  standingOf(q.v, &s),
 		Committed: s.Committed, CommittedName: model.ReleaseByRef(r.Name(), s.Committed).String(), Installed: s.Installed(),
-		Phase: s.Phase, Release: s.Release, Before: s.Before, Failed: s.Failed(), RolledBackByHand: s.RolledBackByHand(),
+		Phase: s.Phase, Release: s.Release, Before: s.Before, RolledBackByHand: s.RolledBackByHand(),
 		Last: q.lastDelivered(r.Name()).wanted, Added: q.Programs.IsAdded(r),
 	}
 	c.Manual, c.Outdated = manual, q.v.Order != nil && q.v.Order.Level > q.base.Level
