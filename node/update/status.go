@@ -45,7 +45,7 @@ type Status struct {
 	// none.
 	Before manifest.Ref
 	// Declined is the wanted release if the robot does not try it because of an earlier failure or manual
-	// rollback, and Result does not show a failure. Otherwise it is zero.
+	// rollback. It is zero if a retry is scheduled, or if Result shows a problem.
 	Declined manifest.Ref
 }
 
@@ -106,10 +106,7 @@ func (u *Updater) status() (Status, cause.Cause) {
 	if stop := u.stopCause(); stop.Code != "" && s.Result != member.Failed {
 		s.Result, why = member.Deferred, stop
 	}
-	updating := preparing(r.Phase) || r.Phase == member.Trial || r.Phase == member.Reverting
-	if w := &u.want; u.wanted && !w.ByHand && !updating && s.Result <= member.Good && w.Release.Digest != s.Running.Digest && u.bans(w) {
-		s.Declined = w.Release
-	}
+	s.Declined = u.declined(&s)
 	if u.rec.HasCommitted && u.rec.Current == u.rec.Committed && r.Phase != member.Trial {
 		healthy := u.healthyFor
 		if u.up && !u.healthyAt.IsZero() {
@@ -118,6 +115,16 @@ func (u *Updater) status() (Status, cause.Cause) {
 		s.Healthy = uint32(healthy.Seconds())
 	}
 	return s, u.withRetry(&s, why)
+}
+
+// declined returns the value of s.Declined.
+func (u *Updater) declined(s *Status) manifest.Ref {
+	w := &u.want
+	updating := preparing(s.Phase) || s.Phase == member.Trial || s.Phase == member.Reverting || !u.retryAt.IsZero()
+	if !u.wanted || w.ByHand || updating || s.Result > member.Good || w.Release.Digest == s.Running.Digest || !u.bans(w) {
+		return manifest.Ref{}
+	}
+	return w.Release
 }
 
 // withWait replaces the cause c and s.Result if the robot waits for its update window, or if it may
