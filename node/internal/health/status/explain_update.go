@@ -153,9 +153,9 @@ func (e *updateExplainer) outcome() {
 			next = ""
 		}
 		e.as(model.ExplainRolledBack, next, "has left %s and %s%s", e.release, rep.Describe(), e.because)
-	case code == cause.LeftEarlier && e.course.Rule == assign.FailedHere:
+	case code == cause.LeftEarlier && !e.course.Moves():
 		e.as(model.ExplainRolledBack, "to install that release again, run: starling node retry "+string(e.w.ID),
-			"%s and does not update to %s, because it has rolled that release back before", rep.Describe(), e.target)
+			"%s and does not update to %s, because it has rolled that release back before", rep.Describe(), rep.Cause().Detail)
 	case rep.ResultValue() == member.Failed:
 		next := logsHint(e.w.ID, rep.Component)
 		if e.course.May == rollout.MayArm && rep.Release.Ref().Digest == e.course.Release.Digest {

@@ -81,8 +81,11 @@ func (sn *Snapshot) decide(v *verified.View, w *model.NodeView, component string
 		c.Rule = rule
 	} else if c.Cause != rollout.InRollout && hasLeft(rep, c.Release) {
 		c.Rule = assign.FailedHere
-		if returnedToActive(rep, v.Order.Component(component).Active.Digest) {
+		switch active := v.Order.Component(component).Active.Digest; {
+		case returnedToActive(rep, active):
 			c.Target, c.Rule = rollout.Target{Cause: rollout.Stay}, assign.ManualRollback
+		case rep.Cause().Code == cause.LeftEarlier && running(rep) == active: // that try has ended too
+			c.Target, c.Rule = rollout.Target{Cause: rollout.Stay}, assign.Stays
 		}
 	}
 	return c

@@ -130,12 +130,10 @@ func TestStatusAndExplainFollowTheTarget(t *testing.T) {
 			model.VerdictProblem, "failed_active", "update failed", model.ExplainFailed, "failed_here"},
 		"manual rollback": {func(f *signedFleet) { failedWith(f, cause.Cause{Code: cause.ManualRollback}) },
 			model.VerdictProblem, "failed_active", "rolled back", model.ExplainRolledBack, "failed_here"},
-		"selection that it has left earlier": {func(f *signedFleet) {
-			f.selects(1, f.next)
-			h := member.Health{Release: f.active.Digest, Running: f.active.Digest, Phase: member.Committed, Result: member.Good}
-			h.SetCause(cause.Cause{Code: cause.LeftEarlier, Detail: f.next.Version})
-			f.report(1, member.ProgramRunning, h)
-		}, model.VerdictCaveat, "", "update pending", model.ExplainRolledBack, "failed_here"},
+		"has left its selection earlier": {func(f *signedFleet) { f.selects(1, f.next); f.declines(1, f.active, f.next) },
+			model.VerdictHealthy, "", "healthy", model.ExplainRolledBack, "stays"},
+		"has left the active release earlier": {func(f *signedFleet) { f.declines(1, f.old, f.active) },
+			model.VerdictCaveat, "", "update pending", model.ExplainRolledBack, "failed_here"},
 		"trial of the active release": {func(f *signedFleet) {
 			f.report(1, member.ProgramRunning, member.Health{Release: f.active.Digest, Running: f.active.Digest, Phase: member.Trial})
 		}, model.VerdictCaveat, "", "updating", model.ExplainTrial, "catch_up"},
@@ -219,5 +217,20 @@ func TestARolloutNamesTheRobotThatIsStillInAnEarlierUpdate(t *testing.T) {
 	f.View.Electorate.Voters = f.View.Electorate.Voters[1:]
 	require.Contains(t, f.waits(f.View)[0].Reason, "r01 (app 1.2: it is offline)")
 	f.Now = f.Now.Add(time.Hour)
+	require.Empty(t, f.waits(f.View))
+}
+
+// declines reports a robot that runs one release, and has rolled another back before its last update.
+func (f *signedFleet) declines(robot member.Index, runs, left manifest.Ref) {
+	h := member.Health{Release: runs.Digest, Running: runs.Digest, Phase: member.Committed, Result: member.Good}
+	h.SetCause(cause.Cause{Code: cause.LeftEarlier, Detail: left.Version})
+	f.report(robot, member.ProgramRunning, h)
+}
+
+func TestNothingWaitsForARobotThatDeclinesItsTarget(t *testing.T) {
+	f := newSignedFleet(t)
+	f.runs(1, f.old)
+	require.NotEmpty(t, f.waits(f.View))
+	f.declines(1, f.old, f.active)
 	require.Empty(t, f.waits(f.View))
 }

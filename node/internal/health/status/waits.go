@@ -201,6 +201,7 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 		switch rel := sn.Release(t.Release.Digest); {
 		case !t.Switches() || h.Running.IsZero() || rel != nil && rel.For(m.Labels) == nil:
 		case h.Result == member.Failed && h.Health.Release == t.Release.Digest: // it has a warning
+		case h.Cause().Code == cause.LeftEarlier: // it does not switch
 		case h.Program() == member.ProgramStopped:
 			stopped = append(stopped, name)
 		case h.Cause().Code.UnusableWindow(): // it has a warning
