@@ -184,7 +184,7 @@ func deriveHint(c *control.Command, robot string, r *control.Receipt, a *respons
 		return "the permit lasts even if the program recovers and the robot moves; to end it early, run: " +
 			wording.RobotCommand("lock release", robot, c.Component, sole)
 	case r.Outcome == control.Done && c.Action == control.Rollback && code == "": // with a cause, nothing has changed
-		return "to return to the release that the swarm assigns to " + robot + ", run: " + wording.RobotCommand("node retry", robot, c.Component, sole)
+		return "to undo the rollback, run: " + wording.RobotCommand("node retry", robot, c.Component, sole)
 	case r.Outcome == control.Done:
 		return ""
 	case code == cause.NoPreviousRelease:

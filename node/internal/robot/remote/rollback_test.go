@@ -29,7 +29,7 @@ func TestHintsAfterARollback(t *testing.T) {
 		paused  bool
 		hint    string
 	}{
-		{control.Done, "", false, "to return to the release that the swarm assigns to r01, run: starling node retry r01"},
+		{control.Done, "", false, "to undo the rollback, run: starling node retry r01"},
 		{control.Done, cause.NoPreviousRelease, false, ""},
 		{control.Failed, "", false, "starling logs r01"},
 		{control.Failed, cause.CommandAfterRemoteStop, true, "starling program start r01"},
