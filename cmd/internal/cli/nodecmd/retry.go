@@ -19,9 +19,11 @@ func nodeRetry(c *cli.Env) *cobra.Command {
 	var detach bool
 	cmd := &cobra.Command{
 		Use:   "retry [ROBOT…]",
-		Short: "Retry the active release on robots where it failed",
-		Long: `Retry the active release on robots where it failed for a local reason, such as a
-loose cable. Repair the robot first.
+		Short: "Retry a release on robots that have rolled it back",
+		Long: `Retry a release on robots where it failed for a local reason, such as a loose
+cable, or where it was rolled back by hand. Repair the robot first. The command
+retries the active release, or the release of a completed rollout with --only
+that included the robot.
 
 The retry is a normal update with a full trial. It waits for the robot's update
 lock and for the voters' permission. It is refused while updates are frozen, for
