@@ -161,7 +161,7 @@ func (w *World) machine(m *machine, name string, a attachment) error {
 	m.cfg = node.Config{
 		Dir: filepath.Join(w.dir, name), Name: name, Network: network{host, w}, Profile: w.scenario.World.Profile, ControlBytesPerSec: int64(w.scenario.World.Control),
 		Gossip: ":7946", Bulk: ":7947", Control: ":7948", OutboundOnly: connection.OutboundOnly, Metered: connection.Metered,
-		Log: w.log.With("me", name), NoReserve: !w.reserves, // only a fault fills disks
+		Log: w.nodeLog(m), NoReserve: !w.reserves, // only a fault fills disks
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

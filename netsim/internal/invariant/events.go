@@ -75,7 +75,7 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	if c.cfg.MaySplit {
 		floor = floor.afterMerge(now)
 	}
-	if c.hasDismissedSigner(v, floor.view) {
+	if c.leftDismissedGenesis(m, v, floor) {
 		floor.Position = Position{}
 	}
 	if c.hasDismissedFreezer(v, floor.view) {

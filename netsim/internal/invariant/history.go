@@ -64,6 +64,28 @@ func (c *Checker) hasDismissedSigner(v, old *node.View) bool {
 	return c.hasDismissed(v, GenesisSigner(old))
 }
 
+// NoteGenesis records the genesis that the machine follows now. A node can adopt a genesis and discard it again
+// between two calls of Checker.OnVerified.
+func (m *Machine) NoteGenesis() {
+	v := m.View()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if PositionOf(v) != (Position{}) && !slices.ContainsFunc(m.geneses, func(old *node.View) bool { return old.GenesisRef == v.GenesisRef }) {
+		m.geneses = append(m.geneses, v)
+	}
+}
+
+// leftDismissedGenesis is like hasDismissedSigner for a machine that was last checked at floor. It includes the
+// winning geneses that the machine has adopted since, and then forgets them.
+func (c *Checker) leftDismissedGenesis(m *Machine, v *node.View, floor highWatermark) bool {
+	m.mu.Lock()
+	adopted := m.geneses
+	m.geneses = nil
+	m.mu.Unlock()
+	return c.hasDismissedSigner(v, floor.view) ||
+		slices.ContainsFunc(adopted, func(old *node.View) bool { return floor.Before(PositionOf(old)) && c.hasDismissedSigner(v, old) })
+}
+
 // hasDismissed reports whether v has applied an owner's removal of a key.
 func (c *Checker) hasDismissed(v *node.View, key envelope.Key) bool {
 	return c.changes.IsRemoved(key) && !machineState{v: v}.HasKey(key)

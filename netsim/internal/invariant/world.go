@@ -13,6 +13,7 @@ package invariant
 import (
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/lists"
@@ -75,6 +76,9 @@ type Machine struct {
 	// to accept no connections. Such a machine is not expected to become a voter.
 	OutboundOnly func() bool
 	Process
+
+	mu      sync.Mutex   // not Checker.mu, because a node may log a warning while that is held
+	geneses []*node.View // guarded by mu; see NoteGenesis
 }
 
 // Process is the current state of the node process on a machine.
