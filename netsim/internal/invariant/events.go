@@ -327,6 +327,12 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 // under the previous order.
 const ackWindow = 2 * time.Second
 
+// isRecent reports whether the newest order has appeared within ackWindow, given a voter's order at p. An order
+// that the checker has not seen has appeared since the last poll. The caller holds mu.
+func (c *Checker) isRecent(p Position) bool {
+	return c.orders.position.Before(p) || c.now()-c.orders.since < ackWindow
+}
+
 // noVoterReachable checks that a voter other than robot m could have permitted the switch that m
 // has just made. That requires a reachable voter whose order is not newer than the robot's order.
 // It returns "" if there is such a voter, and a description of the violation otherwise. The caller
@@ -346,7 +352,7 @@ func (c *Checker) noVoterReachable(m *Machine, v *node.View) string {
 	}
 	for _, voter := range c.reachableVoters(m, v) {
 		u := voter.View()
-		if u == nil || !PositionOf(v).Before(PositionOf(u)) || c.now()-c.orders.since < ackWindow {
+		if u == nil || !PositionOf(v).Before(PositionOf(u)) || c.isRecent(PositionOf(u)) {
 			return "" // nil means an adversary, or a voter that has just gone down
 		}
 		best = fmt.Sprintf("the robot is at state %s, but every reachable voter has a newer state", v.Pointer())

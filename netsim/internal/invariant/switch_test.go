@@ -3,6 +3,7 @@ package invariant
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -95,4 +96,12 @@ func TestDecreasingVersionsAreDetected(t *testing.T) {
 		require.Equal(t, []string{name}, high.regressions(now))
 		require.Empty(t, now.regressions(high), "and up is no complaint")
 	}
+}
+
+func TestAnOrderIsRecentBeforeItsFirstPoll(t *testing.T) {
+	at := func(index uint64) Position { return Position{pointer: order.Pointer{Generation: 1, Index: index}} }
+	c := New(Config{Start: time.Now().Add(-time.Hour)})
+	c.orders.position = at(60)
+	require.False(t, c.isRecent(at(60)))
+	require.True(t, c.isRecent(at(72)))
 }
