@@ -8,7 +8,7 @@ import (
 // nodeLog returns the logger of a machine's node. It also shows the checker the node's view at each warning.
 //
 // The observer polls once a second, but a node can adopt a genesis and discard it a millisecond later. It warns
-// before it does so. A goroutine that followed all views would change the schedule, and so the run of every seed.
+// before it does so. A goroutine that followed all views would draw random values, and so change the runs.
 func (w *World) nodeLog(m *machine) *slog.Logger {
 	observe := onWarning(func() { m.checked.NoteGenesis() })
 	return slog.New(slog.NewMultiHandler(w.log.Handler(), observe)).With("me", m.name)

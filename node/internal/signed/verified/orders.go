@@ -43,6 +43,7 @@ func (k *Keeper) acceptGenesis(r *join.MetaReply, keep bool) error {
 			if !k.overrules(g) {
 				return nil
 			}
+			// The simulator's checker reads the view at this warning, so it must precede the change of the genesis.
 			k.log.Warn("discarding a bootstrap signed by a key that is no longer valid", "generation", known.Generation)
 		}
 		if err := k.leaveGeneration(g); err != nil {
