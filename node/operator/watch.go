@@ -40,6 +40,9 @@ func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show f
 			if err != nil {
 				return nil, err
 			}
+			if s.Rollout == nil && !d.Final { // the status is older: the agent was still starting
+				continue
+			}
 			r = &d.RolloutView
 			r.Final = true
 		}

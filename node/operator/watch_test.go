@@ -152,6 +152,28 @@ func TestWatchEndsWhenItsRolloutIsDiscarded(t *testing.T) {
 	require.Equal(t, api.Halted, p.Code)
 }
 
+// A restarting agent sends a status without rollouts, and may load them just before the next request.
+func TestWatchContinuesAnOpenRolloutThatTheStatusDoesNotShowYet(t *testing.T) {
+	held := node.RolloutView{ID: 4, Component: "app", Status: "held"}
+	done := node.RolloutView{ID: 4, Component: "app", Status: "done", Final: true, Missing: []string{}}
+	cl := api.Dial(agentServing(t, func(w http.ResponseWriter, q *http.Request) {
+		if q.URL.Path == "/v1/rollouts/4" {
+			require.NoError(t, json.NewEncoder(w).Encode(node.RolloutDetail{RolloutView: held}))
+			return
+		}
+		for _, r := range []*node.RolloutView{nil, &held, &done} {
+			data, err := json.Marshal(node.Status{Joined: true, Rollout: r})
+			require.NoError(t, err)
+			_, err = fmt.Fprintf(w, "data: %s\n\n", data)
+			require.NoError(t, err)
+		}
+	}))
+	defer cl.Close()
+	got, err := Watch(t.Context(), cl, 4, nil, nil)
+	require.NoError(t, err)
+	require.Equal(t, done.Status, got.Status)
+}
+
 // A robot that missed its turn catches up only with the active release.
 func TestRobotsThatWillNotCatchUpAreDetected(t *testing.T) {
 	fix := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
