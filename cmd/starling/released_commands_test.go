@@ -107,6 +107,8 @@ func (s *terminal) defersSettings(old *machine) {
 // as the rollout's canary.
 func (s *terminal) keepsPinned(old, today, canary *machine) {
 	day := time.Now().AddDate(0, 3, 0).Format(time.DateOnly)
+	s.operator.awaitReport(old, "1.0")
+	s.operator.awaitReport(today, "1.0")
 	const warning = "may not support pins"
 	require.Contains(s.t, s.types(0, `starling pin %s 1.0 --until %s --reason "customer's acceptance"`, old.name, day), warning)
 	out := s.types(0, `starling pin %s 1.0 --until %s --reason "customer's acceptance"`, today.name, day)

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	main "github.com/starling-swarm/starling/cmd/starling"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -113,6 +114,19 @@ func (m *machine) until(what string, is func(*node.Status) bool) {
 			require.Fail(m.t, fmt.Sprintf("%s, with %s, never %s; it last said: %s", m.name, m.runs, what, last))
 		}
 	}
+}
+
+// awaitReport waits until a robot has reported to the machine that it runs a version of app. The
+// report arrives some time after the robot's own status has shown that version.
+func (m *machine) awaitReport(robot *machine, version string) {
+	m.t.Helper()
+	m.until("hears that "+robot.name+" runs "+version, func(*node.Status) bool {
+		n, err := m.client.Node(m.t.Context(), member.ID(robot.name))
+		require.NoError(m.t, err)
+		return slices.ContainsFunc(n.Reports, func(r node.ReportView) bool {
+			return r.Component == "app" && r.Running != nil && r.Running.Version == version
+		})
+	})
 }
 
 // runsFirstRelease reports whether the machine runs the first release, which reads no feature level
