@@ -1,13 +1,19 @@
 package main_test
 
 import (
+	"context"
 	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -73,6 +79,29 @@ func (s *team) try(laptop *machine, command string) (string, int) {
 	s.t.Logf("%s$ starling %s\n%s", laptop.name, command, out)
 	require.NotNil(s.t, cmd.ProcessState, "%v", err)
 	return string(out), cmd.ProcessState.ExitCode()
+}
+
+// interpose returns the address of a proxy for an agent's socket. The proxy calls before once, ahead of
+// the first request for path.
+func (s *team) interpose(socket, path string, before func()) string {
+	proxy := &httputil.ReverseProxy{
+		Rewrite: func(q *httputil.ProxyRequest) { q.Out.URL.Scheme, q.Out.URL.Host = "http", q.In.Host },
+		Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", socket)
+		}},
+	}
+	listener, err := net.Listen("unix", s.path("proxy.sock"))
+	require.NoError(s.t, err)
+	before = sync.OnceFunc(before)
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		if q.URL.Path == path {
+			before()
+		}
+		proxy.ServeHTTP(w, q)
+	})}}
+	server.Start()
+	s.t.Cleanup(server.Close)
+	return "unix:" + listener.Addr().String()
 }
 
 func (s *team) admit(laptop *machine, name string) *machine {

@@ -235,7 +235,9 @@ func TestApartBothRotateTheirKeys(t *testing.T) {
 		s.agree(s.lee, s.r2)
 	})
 	s.lee.until("needs a signature", warnsOf("merge_unsigned"))
-	s.run(s.lee, "key merge")
+	// The laptop's own node may renew the metadata while the owner reads the prompt.
+	agent := s.interpose(s.path("home", "node", "api.sock"), "/v1/handover", func() { s.try(s.lee, "key renew") })
+	require.Contains(t, s.run(s.lee, "key merge --addr "+agent), "merging again")
 	s.agree(s.lee, s.ana, s.r1, s.r2)
 	for _, k := range old {
 		require.NotContains(t, s.view(s.r1).Trust.Operator().Keys, k)

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
@@ -244,7 +245,7 @@ func (a *Change) ExplainConflict(ctx context.Context, err error) error {
 	if a.Operator.Refresh(ctx) == nil && a.Operator.Trust.Ref() != known && a.Operator.Trust.Publisher() != "" {
 		who = a.Operator.Trust.Publisher()
 	}
-	return problem.New(api.Refused, "run the command again: "+a.c.CommandLine, "nothing was changed: %s published a conflicting change first", who)
+	return problem.Because(cause.Overtaken, api.Refused, "run the command again: "+a.c.CommandLine, "nothing was changed: %s published a conflicting change first", who)
 }
 
 // finish updates the swarm directory and its agent to the new trust metadata, and prints the

@@ -120,8 +120,22 @@ func LoadCurrent(ctx context.Context, c *cli.Env) (t *Current, err error) {
 	return t, nil
 }
 
-// Merge merges the trust metadata of split histories.
+// mergeAttempts limits the attempts at a merge that conflicts with concurrent changes.
+const mergeAttempts = 3
+
+// Merge merges the trust metadata of split histories. It starts again if the metadata changes meanwhile,
+// because the laptop's own node renews it during a split. Each attempt needs its own confirmation.
 func Merge(ctx context.Context, c *cli.Env) error {
+	for attempt := 1; ; attempt++ {
+		err := mergeOnce(ctx, c)
+		if attempt == mergeAttempts || !errors.Is(err, node.ErrOvertaken) {
+			return err
+		}
+		c.Note("the swarm changed before the merge was applied; merging again")
+	}
+}
+
+func mergeOnce(ctx context.Context, c *cli.Env) error {
 	a, err := Begin(ctx, c, false)
 	if err != nil {
 		return err
