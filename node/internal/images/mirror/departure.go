@@ -51,7 +51,7 @@ type station struct {
 //
 //   - The voters have accepted this node's trust metadata and roster. They have the plans of open
 //     rollouts, because a plan is part of the decision that starts its rollout.
-//   - The other voters have a quorum without this node, or no rollout or robot needs one.
+//   - The other online voters have a quorum without this node, or no rollout or robot needs one.
 //   - Each image that a robot has yet to install is complete on a base station or on enough robots.
 //   - If a base station is working, one also has the delta packs, and the variants that no robot has.
 func (c *Checker) Departure(ctx context.Context) (*model.Departure, error) {
@@ -77,7 +77,7 @@ func (c *Checker) Departure(ctx context.Context) (*model.Departure, error) {
 	if building && slices.ContainsFunc(stations, func(s station) bool { return s.images != nil }) {
 		out.Missing = append(out.Missing, "a delta pack is still being built")
 	}
-	out.Missing = append(out.Missing, neededAsVoter(v, len(releases) > 0)...)
+	out.Missing = append(out.Missing, neededAsVoter(v, c.Cluster.MayBeOnlineAt, len(releases) > 0)...)
 	slices.Sort(holders)
 	switch holders = slices.Compact(holders); {
 	case len(out.Missing) > 0:
@@ -109,15 +109,16 @@ func (c *Checker) unpublished(v *verified.View) []string {
 
 // neededAsVoter lists what would stop because this node is offline as a voter. robotsPending is true
 // if some robot has yet to install a release, for which it needs a voter's permission.
-func neededAsVoter(v *verified.View, robotsPending bool) []string {
+func neededAsVoter(v *verified.View, online func(member.Index) bool, robotsPending bool) []string {
 	if v.Order == nil {
 		return nil
 	}
 	r, voters := v.Order.Rollout, len(v.Electorate.Voters)
+	others := lists.Count(v.Electorate.Voters, func(w order.Voter) bool { return w.Member != v.Self && online(w.Member) })
 	switch open := r != nil && (r.Status == order.Running || r.Status == order.Held); {
 	case open && v.Order.Index == 0:
 		return []string{fmt.Sprintf("the new voters have not received rollout %d yet", r.ID)}
-	case open && v.IsVoter() && voters-1 < order.Quorum(voters):
+	case open && v.IsVoter() && others < order.Quorum(voters):
 		return []string{fmt.Sprintf("rollout %d needs this node as a voter", r.ID)}
 	case robotsPending && v.IsVoter() && voters == 1:
 		return []string{"this node is the only voter, and robots need a voter to update"}

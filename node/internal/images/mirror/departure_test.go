@@ -66,12 +66,16 @@ func TestANeededVoterMayNotLeave(t *testing.T) {
 	v := clustertest.FourVoters(1)
 	v.Key, v.Electorate.Voters[0].Key = clustertest.Robot, clustertest.Robot
 	clustertest.InStage(order.Running, order.Canary, "")(v.Order)
-	require.Equal(t, []string{"the new voters have not received rollout 4 yet"}, neededAsVoter(v, true))
+	offline := map[member.Index]bool{}
+	online := func(i member.Index) bool { return !offline[i] }
+	require.Equal(t, []string{"the new voters have not received rollout 4 yet"}, neededAsVoter(v, online, true))
 	v.Order.Index = 7
-	require.Empty(t, neededAsVoter(v, true), "the other three voters have a quorum")
+	require.Empty(t, neededAsVoter(v, online, true), "the other three voters have a quorum")
+	offline[3] = true
+	require.Equal(t, []string{"rollout 4 needs this node as a voter"}, neededAsVoter(v, online, false), "two of four voters are no quorum")
 	v.Electorate.Voters = v.Electorate.Voters[:1]
-	require.Equal(t, []string{"rollout 4 needs this node as a voter"}, neededAsVoter(v, false))
+	require.Equal(t, []string{"rollout 4 needs this node as a voter"}, neededAsVoter(v, online, false))
 	v.Order.Rollout = nil
-	require.Empty(t, neededAsVoter(v, false))
-	require.NotEmpty(t, neededAsVoter(v, true), "robots need the only voter to catch up")
+	require.Empty(t, neededAsVoter(v, online, false))
+	require.NotEmpty(t, neededAsVoter(v, online, true), "robots need the only voter to catch up")
 }
