@@ -157,12 +157,9 @@ func (o *Network) YAML() (string, error) {
 		fmt.Fprintf(&b, "profile: %s\n", o.Profile)
 	}
 	if o.Listen != "" {
-		host, ports := strings.Trim(o.Listen, "[]"), [3]string{"7946", "7947", "7948"}
-		if h, port, err := net.SplitHostPort(o.Listen); err == nil {
-			if port != "0" {
-				return "", problem.Usage(fmt.Sprintf("invalid --listen %q: expected HOST, or HOST:0 for any free ports (a node needs three ports, so a single port cannot be set)", o.Listen))
-			}
-			host, ports = h, [3]string{"0", "0", "0"}
+		host, ports, err := o.listeners()
+		if err != nil {
+			return "", err
 		}
 		if _, err := netip.ParseAddr(host); err != nil && host != "" && !hostName.MatchString(host) {
 			return "", problem.Usage(fmt.Sprintf("invalid --listen %q: expected an IP address or a host name of this machine; to choose ports, set \"listen\" in the configuration file", o.Listen))
@@ -179,4 +176,29 @@ func (o *Network) YAML() (string, error) {
 		fmt.Fprintf(&b, "advertise: %q\n", o.Advertise)
 	}
 	return b.String(), nil
+}
+
+// listeners returns the host of --listen, and its ports for gossip, bulk and control traffic.
+func (o *Network) listeners() (host string, ports [3]string, err error) {
+	host, port, err := net.SplitHostPort(o.Listen)
+	switch {
+	case err != nil: // the flag has no port
+		return strings.Trim(o.Listen, "[]"), [3]string{"7946", "7947", "7948"}, nil
+	case port != "0":
+		return "", ports, problem.Usage(fmt.Sprintf("invalid --listen %q: expected HOST, or HOST:0 for any free ports (a node needs three ports, so a single port cannot be set)", o.Listen))
+	}
+	return host, [3]string{"0", "0", "0"}, nil
+}
+
+// Overridden lists the address flags that were given, but for which cfg has another value. Each flag has
+// the name of its key in the configuration.
+func (o *Network) Overridden(cfg *config.Config) []string {
+	var flags []string
+	if host, ports, err := o.listeners(); o.Listen != "" && (err != nil || cfg.Listen.Gossip != net.JoinHostPort(host, ports[0])) {
+		flags = append(flags, "listen")
+	}
+	if o.Advertise != "" && cfg.Advertise != o.Advertise {
+		flags = append(flags, "advertise")
+	}
+	return flags
 }

@@ -147,6 +147,7 @@ func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) erro
 	if err != nil {
 		return err
 	}
+	o.warnOverridden(c, cfg, h.Path(swarmdir.RobotFile))
 	if i.Profile != "" && cfg.Profile != i.Profile {
 		c.Warn("the swarm uses profile %s but this robot uses %s, so members may wrongly appear offline; set \"profile: %[1]s\" in %[3]s", i.Profile, cfg.Profile, h.Path(swarmdir.RobotFile))
 	}
@@ -205,6 +206,17 @@ func (o *joinOptions) yaml(links string) string {
 		text += localComponent
 	}
 	return text
+}
+
+// warnOverridden warns of each flag that has no effect, because the configuration at path already existed.
+func (o *joinOptions) warnOverridden(c *cli.Env, cfg *config.Config, path string) {
+	flags := o.links.Overridden(cfg)
+	if o.name != "" && cfg.Name != o.name {
+		flags = append(flags, "name")
+	}
+	for _, flag := range flags {
+		c.Warn("--%s has no effect, because the existing configuration is kept; set %[1]q in %s, and restart the node", flag, path)
+	}
 }
 
 // checkSameSwarm returns an error if the invite is not for the swarm that dir belongs to.

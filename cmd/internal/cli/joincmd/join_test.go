@@ -1,10 +1,12 @@
 package joincmd
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/node/config"
@@ -22,4 +24,23 @@ func TestWrittenNamesReadBack(t *testing.T) {
 			require.Equal(t, []string{name, name}, []string{c.Name, c.Swarm})
 		}
 	}
+}
+
+func TestFlagsThatAnExistingFileOverridesAreNamed(t *testing.T) {
+	h := swarmdir.Dir(t.TempDir())
+	warnings := func(name, listen, advertise string) string {
+		o := joinOptions{name: name, links: setup.Network{Profile: "lan", Listen: listen, Advertise: advertise}}
+		require.NoError(t, writeRobot(h, "orchard", "", o))
+		cfg, err := config.Load(h.Path(swarmdir.RobotFile), nil)
+		require.NoError(t, err)
+		var out strings.Builder
+		o.warnOverridden(&cli.Env{Err: &out}, cfg, "robot.yaml")
+		return out.String()
+	}
+	require.Empty(t, warnings("r01", "[::1]:0", "192.0.2.1"), "the first join writes the file")
+	require.Empty(t, warnings("r01", "[::1]:0", "192.0.2.1"), "the same command is repeated")
+	require.Empty(t, warnings("", "", ""))
+	require.Equal(t, "warning: --name has no effect, because the existing configuration is kept; set \"name\" in robot.yaml, and restart the node\n", warnings("r02", "", ""))
+	require.Contains(t, warnings("", "::1", ""), "--listen has no effect")
+	require.Contains(t, warnings("", "", "192.0.2.2"), "--advertise has no effect")
 }

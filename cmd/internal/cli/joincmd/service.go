@@ -68,6 +68,7 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	if err != nil {
 		return err
 	}
+	o.warnOverridden(c, cfg, m.Path(setup.ConfigFile))
 	joins, err := needsInvite(c, cfg, i, o.asNew)
 	if err != nil {
 		return err
