@@ -183,14 +183,6 @@ func (s *team) view(m *machine) *operator.Operator {
 	return v
 }
 
-// shows reports whether a laptop lists a robot with the given version.
-func (s *team) shows(laptop *machine, robot member.ID, version string) bool {
-	all, err := laptop.client.Nodes(s.t.Context())
-	return err == nil && slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
-		return n.ID == robot && slices.ContainsFunc(n.Reports, func(r node.ReportView) bool { return r.Running.Ref().Version == version })
-	})
-}
-
 func warnsOf(code string) func(*node.Status) bool {
 	return func(s *node.Status) bool { return s.Warns(code) }
 }

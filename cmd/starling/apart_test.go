@@ -139,7 +139,7 @@ func TestApartAnUnlistedReleaseIsRolledBack(t *testing.T) {
 	s.agree(s.lee, s.ana, s.r1, s.r2)
 	for _, laptop := range []*machine{s.lee, s.ana} {
 		laptop.until("names the release", func(st *node.Status) bool {
-			return discarded("rollout", "1.3", "r2")(st) && s.shows(laptop, "r2", "1.3")
+			return discarded("rollout", "1.3", "r2")(st) && laptop.shows("r2", "1.3")
 		})
 		laptop.until("reports the label", func(s *node.Status) bool {
 			return slices.ContainsFunc(s.Discarded, func(d node.DiscardedDecision) bool { return d.Kind == "member_list" })
@@ -212,7 +212,7 @@ func TestApartLaptopsExchangeTheLastReportsOfOfflineRobots(t *testing.T) {
 	s.ship(s.lee, "1.1", s.r1, s.r2)
 	s.off(s.r1, s.r2)
 	s.on(s.ana)
-	s.ana.until("knows what the robots run", func(*node.Status) bool { return s.shows(s.ana, "r2", "1.1") })
+	s.ana.until("knows what the robots run", func(*node.Status) bool { return s.ana.shows("r2", "1.1") })
 }
 
 func TestApartAWithdrawalSurvives(t *testing.T) {

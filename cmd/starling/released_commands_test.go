@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -107,8 +108,9 @@ func (s *terminal) defersSettings(old *machine) {
 // as the rollout's canary.
 func (s *terminal) keepsPinned(old, today, canary *machine) {
 	day := time.Now().AddDate(0, 3, 0).Format(time.DateOnly)
-	s.operator.awaitReport(old, "1.0")
-	s.operator.awaitReport(today, "1.0")
+	s.operator.until("knows what the robots run", func(*node.Status) bool {
+		return s.operator.shows(member.ID(old.name), "1.0") && s.operator.shows(member.ID(today.name), "1.0")
+	})
 	const warning = "may not support pins"
 	require.Contains(s.t, s.types(0, `starling pin %s 1.0 --until %s --reason "customer's acceptance"`, old.name, day), warning)
 	out := s.types(0, `starling pin %s 1.0 --until %s --reason "customer's acceptance"`, today.name, day)

@@ -116,16 +116,12 @@ func (m *machine) until(what string, is func(*node.Status) bool) {
 	}
 }
 
-// awaitReport waits until a robot has reported to the machine that it runs a version of app. The
-// report arrives some time after the robot's own status has shown that version.
-func (m *machine) awaitReport(robot *machine, version string) {
-	m.t.Helper()
-	m.until("hears that "+robot.name+" runs "+version, func(*node.Status) bool {
-		n, err := m.client.Node(m.t.Context(), member.ID(robot.name))
-		require.NoError(m.t, err)
-		return slices.ContainsFunc(n.Reports, func(r node.ReportView) bool {
-			return r.Component == "app" && r.Running != nil && r.Running.Version == version
-		})
+// shows reports whether the machine lists a robot with the given version. The robot's report arrives
+// some time after its own status has shown that version.
+func (m *machine) shows(robot member.ID, version string) bool {
+	all, err := m.client.Nodes(m.t.Context())
+	return err == nil && slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
+		return n.ID == robot && slices.ContainsFunc(n.Reports, func(r node.ReportView) bool { return r.Running.Ref().Version == version })
 	})
 }
 
