@@ -113,15 +113,16 @@ func (s *mixed) arrange(leads, follow build) {
 	s.t.Helper()
 	for range 3 * len(s.robots) {
 		leader := s.leader()
-		next := leader
-		if leader.runs == leads {
-			i := slices.IndexFunc(s.robots, func(r *machine) bool { return r != leader && r.runs != follow })
-			if i < 0 {
-				return
-			}
-			next = s.robots[i]
+		if leader.runs != leads {
+			// Two robots may hand the leadership back and forth. With this build, one of them keeps it.
+			s.restart(leads, leader)
+			continue
 		}
-		s.restart(follow, next)
+		i := slices.IndexFunc(s.robots, func(r *machine) bool { return r != leader && r.runs != follow })
+		if i < 0 {
+			return
+		}
+		s.restart(follow, s.robots[i])
 	}
 	require.Fail(s.t, "no robot leads for long enough to restart the others")
 }
