@@ -116,12 +116,14 @@ func (m *machine) until(what string, is func(*node.Status) bool) {
 	}
 }
 
-// shows reports whether the machine lists a robot with the given version. The robot's report arrives
-// some time after its own status has shown that version.
+// shows reports whether the machine lists a robot with the given version of app. The robot's report
+// arrives some time after its own status has shown that version.
 func (m *machine) shows(robot member.ID, version string) bool {
 	all, err := m.client.Nodes(m.t.Context())
 	return err == nil && slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
-		return n.ID == robot && slices.ContainsFunc(n.Reports, func(r node.ReportView) bool { return r.Running.Ref().Version == version })
+		return n.ID == robot && slices.ContainsFunc(n.Reports, func(r node.ReportView) bool {
+			return r.Component == "app" && r.Running.Ref().Version == version
+		})
 	})
 }
 
