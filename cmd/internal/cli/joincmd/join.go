@@ -214,6 +214,9 @@ func (o *joinOptions) warnOverridden(c *cli.Env, cfg *config.Config, path string
 	if o.name != "" && cfg.Name != o.name {
 		flags = append(flags, "name")
 	}
+	if o.profileGiven && cfg.Profile != o.links.Profile {
+		flags = append(flags, "profile")
+	}
 	for _, flag := range flags {
 		c.Warn("--%s has no effect, because the existing configuration is kept; set %[1]q in %s, and restart the node", flag, path)
 	}

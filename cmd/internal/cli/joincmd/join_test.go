@@ -28,8 +28,9 @@ func TestWrittenNamesReadBack(t *testing.T) {
 
 func TestFlagsThatAnExistingFileOverridesAreNamed(t *testing.T) {
 	h := swarmdir.Dir(t.TempDir())
+	profile := "lan"
 	warnings := func(name, listen, advertise string) string {
-		o := joinOptions{name: name, links: setup.Network{Profile: "lan", Listen: listen, Advertise: advertise}}
+		o := joinOptions{name: name, profileGiven: true, links: setup.Network{Profile: profile, Listen: listen, Advertise: advertise}}
 		require.NoError(t, writeRobot(h, "orchard", "", o))
 		cfg, err := config.Load(h.Path(swarmdir.RobotFile), nil)
 		require.NoError(t, err)
@@ -43,4 +44,6 @@ func TestFlagsThatAnExistingFileOverridesAreNamed(t *testing.T) {
 	require.Equal(t, "warning: --name has no effect, because the existing configuration is kept; set \"name\" in robot.yaml, and restart the node\n", warnings("r02", "", ""))
 	require.Contains(t, warnings("", "::1", ""), "--listen has no effect")
 	require.Contains(t, warnings("", "", "192.0.2.2"), "--advertise has no effect")
+	profile = "mesh"
+	require.Contains(t, warnings("", "", ""), "--profile has no effect")
 }
